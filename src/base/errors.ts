@@ -98,8 +98,11 @@ function fill(template: string, details: ErrorDetails): string {
 export const invalidInput = (field: string, got: string | number, accepts: string): CodedError =>
   new CodedError('input.invalid', { field, got, accepts })
 
+export const limitExceeded = (what: string, got: string | number, max: string | number): CodedError =>
+  new CodedError('limit.exceeded', { what, got, max })
+
 /** @throws CodedError `limit.exceeded` */
 export function checkLimit(what: string, got: number, max: number, unit?: 'bytes'): void {
   const show = (value: number): string | number => (unit ? `${value} ${unit}` : value)
-  if (got > max) throw new CodedError('limit.exceeded', { what, got: show(got), max: show(max) })
+  if (got > max) throw limitExceeded(what, show(got), show(max))
 }

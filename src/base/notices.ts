@@ -109,7 +109,7 @@ export interface Notice {
   readonly text: string
 }
 
-const NAMED_MAX = 3
+export const NAMED_MAX = 3
 
 /** Lists the first few, as in `a, b, c and 2 more`. @param total the full count, if `all` is already cut. */
 export const formatFirstFew = (all: readonly string[], total = all.length): string =>

@@ -16,7 +16,10 @@ export const PROJECT_TOOLS = {
   /** MLflow stores the absolute path of every artifact, and its client at home looks there. */
   trackerStores: ['mlruns', 'mlflow.db'],
   /** What trackers and package builders write, and no later command reads. */
-  neverInputs: /(^|\/)(mlruns|wandb|\.dvc\/tmp|[^/]+\.egg-info)(\/|$)/,
+  neverInputs: /(^|\/)(mlruns|wandb|[^/]+\.egg-info)(\/|$)/,
+  /** DVC's locks, and the refs that it uses while an experiment runs. */
+  scratchFolder: '.dvc/tmp',
+  scratchRefs: ' refs/exps/exec/',
   trackerDatabase: 'mlflow.db',
   /** How Optuna and MLflow are given a database. Two copies of one cannot be merged. */
   databaseUrl: /\bsqlite:\/\/\/(\w[\w./-]*)/g,

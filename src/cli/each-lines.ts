@@ -2,7 +2,7 @@
 
 import { createReadStream } from 'node:fs'
 import { basename } from 'node:path'
-import { CodedError, checkLimit, invalidInput, LIMITS } from '../base/index.ts'
+import { CodedError, checkLimit, invalidInput, LIMITS, limitExceeded } from '../base/index.ts'
 import { hasPlaceholder } from '../base/values/index.ts'
 import { decodeText } from '../node/text-files/index.ts'
 import type { CliIo } from './io.ts'
@@ -56,12 +56,7 @@ async function bytesOf(source: AsyncIterable<Uint8Array>, name: string): Promise
   let size = 0
   for await (const piece of source) {
     size += piece.length
-    if (size > max)
-      throw new CodedError('limit.exceeded', {
-        what: `the list in ${name}`,
-        got: `more than ${max} bytes`,
-        max: `${max} bytes`,
-      })
+    if (size > max) throw limitExceeded(`the list in ${name}`, `more than ${max} bytes`, `${max} bytes`)
     pieces.push(piece)
   }
   return Buffer.concat(pieces)

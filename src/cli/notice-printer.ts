@@ -36,7 +36,7 @@ export class NoticePrinter {
     const rest = this.rest.splice(0)
     if (rest.length === 0) return
     const commands = [...new Set(rest.map(({ task }) => (task ? `\`populi files ${task}\`` : '`--verbose`')))]
-    await this.tell(`for ${rest.length} more, see ${formatFirstFew(commands)}`)
+    await this.tell(`for the other notices, see ${formatFirstFew(commands)}`)
   }
 }
 

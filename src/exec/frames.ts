@@ -1,11 +1,12 @@
 import type { Readable, Writable } from 'node:stream'
 import type { z } from 'zod'
 import {
-  CodedError,
+  type CodedError,
   countStreamedBytes,
   decodeZeroCopy,
   encodeZeroCopy,
   LIMITS,
+  limitExceeded,
   toCodedError,
   validateDecoded,
 } from '../base/index.ts'
@@ -120,9 +121,5 @@ function frameBytes(bytes: Buffer): number {
 }
 
 function tooLarge(got: number): CodedError {
-  return new CodedError('limit.exceeded', {
-    what: 'the message to the guardian',
-    got: `${got} bytes`,
-    max: `${LIMITS.execFrameBytesMax} bytes`,
-  })
+  return limitExceeded('the message to the guardian', `${got} bytes`, `${LIMITS.execFrameBytesMax} bytes`)
 }

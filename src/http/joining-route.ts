@@ -1,6 +1,6 @@
 /** Helpers for the routes that joining machines use: a schema checks the JSON body, and errors are sent as an `ErrorBody`. */
 import type { z } from 'zod'
-import { CodedError, type Logger, toCodedError } from '../base/index.ts'
+import { CodedError, type Logger, limitExceeded, toCodedError } from '../base/index.ts'
 import type { ErrorBody } from '../contract/index.ts'
 import type { EndpointRequest } from './endpoint.ts'
 import { jsonReply, type Reply } from './reply.ts'
@@ -27,8 +27,7 @@ export async function readJoinRequestBody<Schema extends z.ZodType>(
 async function jsonOf(call: EndpointRequest, max: number): Promise<unknown> {
   if (!isJsonContentType(call.contentType)) throw new CodedError('http.content_type')
   const body = await call.body(max)
-  if (body === 'too-long')
-    throw new CodedError('limit.exceeded', { what: 'the request body', got: 'too long', max: `${max} bytes` })
+  if (body === 'too-long') throw limitExceeded('the request body', 'too long', `${max} bytes`)
   try {
     return JSON.parse(decodeStrictUtf8(body) ?? '')
   } catch {

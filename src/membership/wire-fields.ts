@@ -1,7 +1,15 @@
 /** Fields and checks that several messages share. An invalid peer id is reported as a malformed message, not as invalid user input. */
 
 import { z } from 'zod'
-import { asIncarnation, bytesSchema, CodedError, decode, LIMITS, parsePeerId } from '../base/index.ts'
+import {
+  asIncarnation,
+  bytesSchema,
+  CodedError,
+  decode,
+  LIMITS,
+  limitExceeded,
+  parsePeerId,
+} from '../base/index.ts'
 
 export const peerSchema = z
   .string()
@@ -41,5 +49,5 @@ export function decodeMessageType<Schemas extends object>(
 /** @returns `bytes`. @throws CodedError `limit.exceeded` above `bytesMax`. */
 export function checkEncodedSize(bytes: Uint8Array, bytesMax: number, what: string): Uint8Array {
   if (bytes.length <= bytesMax) return bytes
-  throw new CodedError('limit.exceeded', { what, got: `${bytes.length} bytes`, max: `${bytesMax} bytes` })
+  throw limitExceeded(what, `${bytes.length} bytes`, `${bytesMax} bytes`)
 }

@@ -4,7 +4,7 @@
  */
 import type { Duplex } from 'node:stream'
 import type { Connection, Stream } from '@libp2p/interface'
-import { CodedError, LIMITS, type PeerId, type ScopeId } from '../base/index.ts'
+import { CodedError, LIMITS, limitExceeded, type PeerId, type ScopeId } from '../base/index.ts'
 import { StreamWindowBudget } from './active-streams.ts'
 import { ByteStream, type SharedStreamState } from './byte-stream.ts'
 import type { TrafficCounts } from './counters.ts'
@@ -81,8 +81,4 @@ export class ByteStreamService {
 }
 
 const tooMany = (): CodedError =>
-  new CodedError('limit.exceeded', {
-    what: 'the data under way in forwarded connections',
-    got: 'too much',
-    max: `${LIMITS.streamBytesMax} bytes`,
-  })
+  limitExceeded('the data under way in forwarded connections', 'too much', `${LIMITS.streamBytesMax} bytes`)

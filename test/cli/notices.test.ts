@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest'
 import { listTaskNotices } from '../../src/cli/render/task.ts'
 import type { TaskView } from '../../src/node/control/index.ts'
+import { write } from '../features/files/process/support.ts'
 import { ATTIC, DESK, DETAIL, DONE, FakeControl, output, result } from '../node/control/fake-control.ts'
 import { temporaryFolder } from '../node/control/harness.ts'
-import { write } from '../features/files/process/support.ts'
 import { cli } from './support.ts'
 
 const HOME = { state: 'home', files: 1, bytes: 5, names: ['a'], beside: [], stayed: [] }
@@ -69,7 +69,7 @@ it('a command prints three notices, the gravest first, and then the command for 
   expect(lines).toHaveLength(4)
   expect([lines[0], lines[3]]).toEqual([
     expect.stringContaining('.git/x'),
-    'populi: for 1 more, see `populi files 81`',
+    'populi: for the other notices, see `populi files 81`',
   ])
   expect(await linesOf('wait', '--verbose', '81')).toHaveLength(5)
   expect(await linesOf('files', '81')).toHaveLength(5)

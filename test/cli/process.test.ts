@@ -99,7 +99,7 @@ test('run: SIGINT cancels the task; a second one ends the process though its out
     control.cancelled.push(id)
     return new Promise(() => undefined)
   }
-  const child = populi(['run', '--data-dir', dataDir, '--', 'yes'])
+  const child = populi(['run', '--verbose', '--data-dir', dataDir, '--', 'yes'])
   child.process.stdout?.pause()
   await expect.poll(() => control.runs.length).toBe(1)
   await expect.poll(child.err).toBe('populi: task 81 running\n')
@@ -122,9 +122,9 @@ test('run: SIGINT cancels the task; a second one ends the process though its out
 const DRAINED = NODES.map((node) => ({ ...node, orders: { ...NO_ORDERS, maintenance: true } }))
 
 test.each([
-  ['SIGINT', ['run', 'x']],
-  ['SIGTERM', ['run', 'x']],
-  ['SIGHUP', ['run', 'x']],
+  ['SIGINT', ['run', '--verbose', 'x']],
+  ['SIGTERM', ['run', '--verbose', 'x']],
+  ['SIGHUP', ['run', '--verbose', 'x']],
   ['SIGINT', ['wait', '81']],
   ['SIGINT', ['logs', '-f', '81']],
   ['SIGINT', ['events', '--follow']],

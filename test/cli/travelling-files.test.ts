@@ -170,3 +170,22 @@ it.each([
   control.wait = async () => ({ ...DONE, state: 'failed', exitCode, folder })
   expect((await cli(['wait', '81'], { control })).err).toContain(text)
 })
+
+it('submit does not stay while the task waits on its worker for a database', async () => {
+  const control = new FakeControl()
+  control.submit = async () => ({
+    ...QUEUED,
+    state: 'offered',
+    node: ATTIC,
+    folder: { path: '/home/anna/dir' },
+  })
+  control.task = async () => ({
+    ...DETAIL,
+    state: 'offered',
+    reason: 'database_in_use',
+    endedUnixMs: undefined,
+  })
+  expect((await cli(['submit', '--files', 'x'], { control, columns: 100 })).err).toMatch(
+    /stay on until attic has started the task\n$/,
+  )
+})

@@ -146,7 +146,7 @@ describe('3 real nodes, and two workers with engines', NIGHTLY, () => {
         err: expect.stringMatching(/failed.*does not exist/),
       })
       await theLab().asAccount([engine, 'tag', IMAGE, image])
-      expect((await populi(['run', '--image', image, '--', 'true'])).err).toContain(`completed on ${engine}`)
+      expect((await populi(['run', '--image', image, '--', 'true'])).err).toContain(`running on ${engine}`)
     },
   )
 
@@ -157,7 +157,7 @@ describe('3 real nodes, and two workers with engines', NIGHTLY, () => {
     const script =
       'echo >>/tmp/starts; [ $(wc -l </tmp/starts) -ge 2 ] && echo ready $(wc -l </tmp/starts) && sleep 600'
     const id = await begin(
-      ['--on', engine, '--restart', 'always', '--image', image, '--', 'sh', '-c', script],
+      ['--verbose', '--on', engine, '--restart', 'always', '--image', image, '--', 'sh', '-c', script],
       'deleted when the task is cancelled',
     )
     await node(engine).end('SIGKILL')

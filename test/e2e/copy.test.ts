@@ -65,7 +65,7 @@ it('2 nodes: a source that ends with a dot copies what is in the folder, and a p
   await symlink(at('desk/outside'), at('desk/src/link'))
   await write('attic/dst/f', 'older')
   const sent = await cp(`${at('desk/src')}/.`, 'attic:dst')
-  expect(sent.err).toMatch(/^populi: warning: these links lead out of the folder.*: link\npopuli: 2 files/)
+  expect(sent.err).toMatch(/^populi: 2 files/)
   await mkdir(at('desk/back'))
   await cp('attic:dst/.', at('desk/back'))
   expect((await readdir(at('desk/back'))).sort()).toEqual(['f', 'link'])

@@ -157,7 +157,7 @@ describe('detached tasks', () => {
 
   it('run: a closed terminal cancels the attached task', async () => {
     const a = mesh.get('a')
-    const run = new Call(a, ['run', '--on', 'c', '--', ...countingUntil(flag)])
+    const run = new Call(a, ['run', '--verbose', '--on', 'c', '--', ...countingUntil(flag)])
     await vi.waitFor(() => expect(run.out).toContain('line 3'), PATIENT)
     const id = /task (\d+)/.exec(run.err)?.[1] ?? ''
     run.kill('SIGHUP')

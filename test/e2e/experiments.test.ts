@@ -73,38 +73,22 @@ describe.each(['here', 'nas'])('3 real nodes, with --keeper %s', (keeper) => {
     expect(out).toBe('first\nsecond')
   })
 
-  it('a report that does not wait for a sweep from its folder is warned', async () => {
-    const sweep = await user.out(`${S} --array 1-2 -- sh -c '${until('go')}'`)
-    const warning = `the array ${sweep} from this folder has not ended`
-    expect((await user.does('populi run --files --on attic -- true')).err).toContain(warning)
-    expect((await user.does(`${S} -- true`)).err).toContain(warning)
-    const { err } =
-      await user.does(`id=$(${S} --after ${sweep} -- true); touch ${outside}/go; populi wait ${sweep} $id
-      populi run --files --on attic -- true`)
-    expect(err).not.toContain(warning)
-  })
-
   it('a row that was also appended at home, and a deleted result that --after brings back, are named', async () => {
     const { err } = await user.does(`echo loss > rows.csv
       id=$(${S} -- sh -c '${until('go')}; echo 0.5 >> rows.csv; touch bad good')
       echo 0.5 >> rows.csv; touch ${outside}/go; populi wait $id
       rm bad; populi wait $(${S} --after $id -- true)`)
     expect(err).toContain('kept only once in rows.csv')
-    expect(err).toMatch(/no longer in the folder: bad$/m)
+    expect(err).toMatch(/not as they are in the folder: bad$/m)
   })
 
-  it('a retry warns of the files that a cancelled task has left, and its advice continues from them', async () => {
-    const { err } =
-      await user.does(`id=$(${S} -- sh -c 'echo row >> rows; touch ${outside}/began; ${until('go')}')
-      ${until('began')}; populi cancel $id; populi retry $id`)
-    const advice = /starts without the files .* type `(.*)`/.exec(err)?.[1]
-    expect(advice, err).toBeDefined()
-    const rows = await user.out(
-      `{ ${advice}; } >/dev/null; touch ${outside}/go; populi wait -q last; cat rows`,
-    )
-    expect(rows).toBe('row\nrow')
-    // The cancelled retry may have left files, which `doctor` would name in later tests.
-    await user.type(`populi files ${advice?.match(/\d+/)} --delete`)
+  it('a retry names the files that a cancelled task has left, and its advice downloads them', async () => {
+    const { out, err } =
+      await user.does(`id=$(${S} -- sh -c '[ -e ${outside}/began ] && exit; echo row >> rows; touch ${outside}/began; ${until('never')}')
+      ${until('began')}; populi cancel $id 2>&1; populi wait -q $(populi retry $id); ls`)
+    expect(out).not.toMatch(/^rows$/m)
+    const advice = /lacks the files .*; `(.*)`/.exec(err)?.[1]
+    expect(await user.out(`${advice} >/dev/null; cat rows`)).toBe('row')
   })
 
   describe('a training with checkpoints and a log is cancelled', () => {
@@ -126,7 +110,7 @@ describe.each(['here', 'nas'])('3 real nodes, with --keeper %s', (keeper) => {
         const { out, err } = await user.does(`${cancelled(1, options)}; xargs < log
         populi wait -q $(${S} --checkpoint ck -- sh train.sh); xargs < log; ls | xargs`)
         expect(out.trim()).toBe('1\n1 2\nck log train.sh')
-        expect(err).not.toContain('starts without')
+        expect(err).not.toContain('lacks')
       },
     )
 
@@ -134,12 +118,12 @@ describe.each(['here', 'nas'])('3 real nodes, with --keeper %s', (keeper) => {
       const { out, err } = await user.does(`${cancelled(143)}; ls | xargs
         populi wait -q $(populi retry $id); xargs < log; ls | xargs`)
       expect(out.trim()).toBe('ck train.sh\n1 2\nck log train.sh')
-      expect(err).not.toContain('the new task starts without')
+      expect(err).not.toContain('the new task lacks')
     })
 
     it('the retry of an array warns of the log, and its advice fetches the missing rows', async () => {
       const { err } = await user.does(`${cancelled(143, '--array 1-1')}; populi wait -q $(populi retry $id)`)
-      const advice = /after its end, `(.*?)`/.exec(err)?.[1]
+      const advice = /the new task lacks .*; `(.*?)`/.exec(err)?.[1]
       expect(await user.out(`${advice} >&2; cat ck/last log log.from-* | xargs`)).toBe('2 2 1')
     })
 
@@ -165,7 +149,7 @@ describe.each(['here', 'nas'])('3 real nodes, with --keeper %s', (keeper) => {
       until ls data.from-*; do populi files ${id} --get; done
       touch ${outside}/go; ${until('two')}; populi cancel ${id}; populi retry ${id}`)
     expect(code, err).toBe(4)
-    const named = /its own version was saved as (\S+)/.exec(err)?.[1]
+    const named = /its own version of \S+ was saved as (\S+)/.exec(err)?.[1]
 
     const again = await user.out(`mv ${named} data; populi retry ${id}`)
 
@@ -203,9 +187,7 @@ db.close()`,
       ${until('began')}; ${S} --after $id:any -- ls`)
     await mesh.get('attic').end('SIGKILL')
     await mesh.get('attic').up()
-    expect((await user.does(`populi wait ${id}`)).err).toMatch(
-      /without the files that task \d+ in --after has left/,
-    )
+    expect((await user.does(`populi wait ${id}`)).err).toMatch(/lacks the files that task \d+ has left/)
   })
 
   it('a journal stays with its own version of a database that was also opened at home', async () => {
@@ -231,7 +213,7 @@ os._exit(0)`,
   it('a retry names an ignored result that it leaves out after an edit', async () => {
     const { err } = await user.does(`echo db > .gitignore; id=$(${S} -- sh -c 'echo row >> db')
       populi wait -q $id; echo edited > db; populi wait -q $(populi retry $id)`)
-    expect(err).toContain('left out: db')
+    expect(err).toMatch(/not uploaded.*: db;/)
   })
 
   it('results that go into a replaced folder are announced', async () => {
@@ -382,7 +364,7 @@ describe('3 real nodes', () => {
       await user.does(`printf '.snakemake\\nraw\\nsorted\\n' > .gitignore; mkdir raw; seq 2 -1 1 > raw/a.txt; seq 4 -1 3 > raw/b.txt
       ${SNAKEMAKE} --cores 8 >&2; cat sorted/* | xargs`)
     expect(out).toBe('1 2 3 4')
-    expect(err).toMatch(/completed on (attic|nas)/)
+    expect(err).toMatch(/running on (attic|nas)|downloaded: sorted/)
   })
 
   it('E1: two sweeps of PyTorch on two branches, with the lid closed, give the numbers that they give at home', {

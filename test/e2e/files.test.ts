@@ -79,9 +79,7 @@ it('2 nodes: a command has the umask of its submitter, and a chmod without any f
 
 it('2 nodes: a folder goes along, and what the command made and changed comes home', async () => {
   const { stdout, stderr, code } = await populi('run', '--files', '--on', 'attic', '--', 'sh', 'train.sh')
-  expect(stderr).toContain('left out: ')
-  expect(stderr).toContain('data (6 bytes; .gitignore names it, `--with data` uploads it)')
-  expect(stderr).toContain('2 files (')
+  expect(stderr).toMatch(/^populi: not uploaded: .*--with data.*\npopuli: 2 files \(.* downloaded: .*\n$/)
   expect(code).toBe(0)
   expect(stdout.trim().split('\n')).toEqual(['.gitignore', 'notes.md', 'runs', 'train.sh'])
   expect(await read('runs/7/model.pt')).toBe('model\n')

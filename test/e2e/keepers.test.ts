@@ -8,6 +8,7 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest'
+import { controlClient } from '../../bootstrap/testbeds/control-client.ts'
 import type { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
 import { NIGHTLY } from '../nightly.ts'
 import { untilAllSee, untilConnected, untilTask } from './support/conditions.ts'
@@ -72,6 +73,7 @@ async function endWhileLaptopSleeps(options: string[], beforeOpening?: () => voi
   const openLid = sleeps(laptop)
   await writeFile(join(outside, 'go'), '')
   await expect.poll(() => readdir(outside)).toContain('ended')
+  await expect.poll(() => controlClient(desk.dataDir).status()).toMatchObject({ runningHere: 0 })
   beforeOpening?.()
   openLid()
   return id
@@ -372,7 +374,7 @@ it('3 real nodes: a step can be added to a pipeline after a reboot away from hom
     'copy',
   )
   expect(code).toBe(0)
-  expect(err).not.toContain('warning')
+  expect(err).not.toContain('lacks')
   await writeFile(join(outside, 'go'), '')
   for (const wake of wakers) wake()
 
@@ -416,12 +418,9 @@ it.each(['nas', 'here'])(
     await writeFile(join(project, 'cfg'), 'b')
     await writeFile(join(outside, 'go'), '')
     const fresh = await sweep()
-    expect(fresh.err).not.toContain('warning')
+    expect(fresh.err).not.toContain('lacks')
     expect((await typed(laptop, 'wait', fresh.out.trim())).code).toBe(0)
     expect([await read('model1'), await read('model2')]).toEqual(['b', 'b'])
-    const resumed = await sweep()
-    expect(resumed.err).toContain('may resume from them: ck/1.last, ck/2.last')
-    await typed(laptop, 'wait', resumed.out.trim())
   },
 )
 
@@ -468,18 +467,18 @@ it.each(['nas', 'here'])(
   },
 )
 
-it('3 real nodes: a copy has the results at a keeper, or says that it may lack them', async () => {
+it('3 real nodes: a copy has the results at a keeper, or says that it lacks them', async () => {
   await mkdir(join(project, 'out'))
   const old = await endWhileLaptopSleeps(['--files', '--keeper', 'nas', '--on', 'desk'], () => sleeps(nas))
   await untilAllSee([laptop], 'nas', { status: expect.stringMatching(/suspect|dead/) })
   const copy = () => typed(laptop, 'cp', 'out', `desk:${outside}/`)
 
-  await expect.poll(async () => (await copy()).err).toContain(`may lack results of task ${old}`)
+  await expect.poll(async () => (await copy()).err).toContain(`lacks the results of task ${old}`)
 
   nas.signal('SIGCONT')
   await untilConnected(mesh.nodes)
   await untilAllSee([laptop], 'nas', { status: 'alive' })
-  expect((await copy()).err).not.toContain('may lack')
+  expect((await copy()).err).not.toContain('lacks')
   expect(await readdir(join(outside, 'out'))).toEqual(['model'])
 })
 
@@ -545,8 +544,8 @@ it.each(['nas', 'here'])(
     await writeFile(join(outside, 'go'), '')
     await untilTask(laptop, id, { folder: { home: { state: 'home' } } })
 
-    expect((await typed(laptop, 'wait', '--all')).err).toContain(
-      `about the earlier task ${id}: r exists here`,
+    expect((await typed(laptop, 'wait', '--all', '--verbose')).err).toContain(
+      `task ${id} in ${project}: r exists here`,
     )
   },
 )
@@ -598,10 +597,10 @@ it.each(['nas', 'here'])(
 
     const next = await typed(laptop, 'submit', ...options, '--', 'true')
 
-    expect(next.err).toContain(`starts without the files that task ${old} has left on its worker`)
+    expect(next.err).toContain(`lacks the files that task ${old} has left on its worker`)
     await typed(laptop, 'wait', next.out.trim())
     const again = await typed(laptop, 'retry', next.out.trim())
-    expect(again.err).toContain(`starts without the files that task ${old} has left on its worker`)
+    expect(again.err).toContain(`lacks the files that task ${old} has left on its worker`)
     await typed(laptop, 'wait', again.out.trim())
   },
 )
@@ -613,7 +612,7 @@ it('3 real nodes: a file that was deleted while a step appended to it is named b
   const second = await submit(['--files', '--after', first], 'true')
   await writeFile(join(outside, 'go'), '')
 
-  expect((await typed(laptop, 'wait', second)).err).toContain('and not those in the folder: log')
+  expect((await typed(laptop, 'wait', second)).err).toContain('and not as they are in the folder: log')
   expect((await typed(laptop, 'wait', first)).err).toContain('so they are back: log')
 })
 
@@ -624,7 +623,7 @@ it('3 real nodes: the wait for the last step names the conflicts of the step bef
   await writeFile(join(outside, 'go'), '')
 
   expect((await typed(laptop, 'wait', last)).err).toMatch(
-    new RegExp(`about the earlier task ${first}: .* beside them: table\\.from-`),
+    new RegExp(`task ${first}: .* saved as table\\.from-`),
   )
 })
 
@@ -660,9 +659,9 @@ it.each(['nas', 'here'])(
 
     const again = await typed(laptop, 'retry', server)
 
-    expect(again.err).toContain('wiki/.git is never downloaded')
-    expect(again.err).toContain('.cache is never downloaded')
-    expect(again.err).not.toContain('starts without')
+    expect(again.err).toContain('wiki/.git stays on desk: a later task may start without it')
+    expect(again.err).toContain('.cache stays on desk: a later task may start without it')
+    expect(again.err).not.toContain('lacks')
     expect((await stat(join(project, 'rows'))).mode & 0o777).toBe(0o640)
     await untilStarts(2)
 
@@ -670,7 +669,7 @@ it.each(['nas', 'here'])(
     const other = await typed(laptop, 'submit', ...options, '--', 'sh', '-c', script, outside)
     await expect.poll(() => readFile(join(outside, 'starts'), 'utf8')).toBe('xxx')
     await typed(laptop, 'cancel', other.out.trim())
-    expect(other.err).not.toContain('starts without')
+    expect(other.err).not.toContain('lacks')
   },
 )
 
@@ -704,7 +703,7 @@ it.each(['nas', 'here'])(
     const [, conflict = ''] = /was saved as (\S+)/.exec(refused.err) ?? []
     await rename(join(project, conflict), join(project, 'rows'))
     const again = await typed(laptop, 'retry', server)
-    expect(again.err).not.toContain('beside')
+    expect(again.err).not.toContain('saved as')
     await untilStarts(2)
     await typed(laptop, 'cancel', again.out.trim())
     await typed(laptop, 'files', '--on', 'nas', '--delete')
@@ -738,9 +737,9 @@ it('3 real nodes: a step says that it gets a file which the step before has dele
   const queued = await submit(['--files', '--after', first], 'true')
   await writeFile(join(outside, 'go'), '')
 
-  expect((await typed(laptop, 'wait', queued)).err).toContain('had no --delete: raw')
+  expect((await typed(laptop, 'wait', queued)).err).toContain('a deletion needs --delete: raw')
   const later = await typed(laptop, 'submit', '--files', '--after', first, '--', 'true')
-  expect(later.err).toContain('had no --delete: raw')
+  expect(later.err).toContain('a deletion needs --delete: raw')
   await typed(laptop, 'wait', later.out.trim())
 })
 

@@ -31,7 +31,7 @@ describe.each(['here', 'nas'])('2 real nodes, with --keeper %s', (keeper) => {
     expect((await user.does(`populi wait ${b}`)).out).toMatch(/downloaded: model\.from-\S+\.pt/)
     const { err } = await user.does(`populi wait ${a}`)
     expect(err.trim().split('\n')).toHaveLength(4)
-    expect(err).toContain(`120 results in all lie beside your files; \`populi files ${a}\` lists them`)
+    expect(err).toContain(`for the other notices, see \`populi files ${a}\``)
     expect((await user.does(`populi files ${a}`)).err.match(/was saved as/g)).toHaveLength(120)
   })
 
@@ -55,7 +55,7 @@ describe.each(['here', 'nas'])('2 real nodes, with --keeper %s', (keeper) => {
 
     expect([code, await user.out('ls; cat metrics')]).toEqual([5, 'metrics\nnew'])
     expect(err).toContain('only the small ones were downloaded: metrics')
-    const untilMs = Date.parse(/nas keeps 2 files .* until (\S+);/.exec(err)?.[1] ?? '')
+    const untilMs = Date.parse(/nas keeps 2 files .* until ([\d-]+)/.exec(err)?.[1] ?? '')
     expect(untilMs - Date.now()).toBeGreaterThan(28 * 86_400_000)
     await user.does('populi files last --delete')
   })

@@ -47,11 +47,11 @@ describe('2 nodes: nothing is lost', () => {
     expect(await user.out(`${script}; cat runs/*`)).toBe('mon\ntue')
   })
 
-  it('R1, R18: an array keeps the rows of all members, and its end says that they are merged', async () => {
+  it('R1, R18: an array keeps the rows of all members, and --verbose says that they are merged', async () => {
     const { out, err } = await user.does(`echo head >rows.csv
       id=$(populi submit --on attic --files --array 1-4 -- sh -c 'echo $POPULI_ARRAY_INDEX >>rows.csv
         touch $HOME/member$POPULI_ARRAY_INDEX; until [ -e $HOME/member1 -a -e $HOME/member2 ]; do sleep 0.05; done')
-      populi wait $id >/dev/null; populi logs $id >&2; cat rows.csv | grep -v head | sort -u`)
+      populi wait --verbose $id >/dev/null; populi logs $id >&2; cat rows.csv | grep -v head | sort -u`)
     expect(out).toBe('1\n2\n3\n4')
     expect(err).toContain('merged in rows.csv')
   })
@@ -61,7 +61,9 @@ describe('2 nodes: nothing is lost', () => {
     async (signal) => {
       const id = await running('--files', 'echo day >nb.ipynb')
       await restartAttic(signal)
-      expect((await user.type(`populi wait ${id}`)).err).toContain(`\`populi files ${id} --get\` brings it`)
+      expect((await user.type(`populi wait ${id}`)).err).toContain(
+        `\`populi files ${id} --get\` downloads the results`,
+      )
       expect(await user.out(`R true; populi files ${id} --get >/dev/null; cat nb.ipynb`)).toBe('day')
     },
   )
@@ -106,7 +108,7 @@ describe('2 nodes: nothing is lost', () => {
       await user.type(`mkdir -p pkg/pkg; echo outer >pkg/README; echo inner >pkg/pkg/README
       ln -s /nowhere pkg/dangling; populi cp pkg attic:; populi cp pkg/pkg attic:pkg`)
     expect([code, await user.out('cat $ATTIC/pkg/README')]).toEqual([2, 'outer'])
-    expect(err).toMatch(/skipped .*dangling[\s\S]*is not known as an earlier copy/)
+    expect(err).toMatch(/not uploaded: .*dangling[\s\S]*is not known as an earlier copy/)
     expect(await user.out('R ln -s pkg/README only; readlink only')).toBe('pkg/README')
   })
 
@@ -170,10 +172,10 @@ describe('2 nodes: daily use', () => {
 
   it('R11: caches and kept paths stay where they were built, and can be fetched', async () => {
     await user.does(`mkdir build; echo mine >build/n; echo 'keep = ["build"]' >populi.project.toml`)
-    const build = `R sh -c 'mkdir -p target build; touch target/CACHEDIR.TAG; echo x | tee -a target/n >>build/n; cat target/n build/n | wc -l'`
+    const build = `populi run --verbose --on attic --files -- sh -c 'mkdir -p target build; touch target/CACHEDIR.TAG; echo x | tee -a target/n >>build/n; cat target/n build/n | wc -l'`
     const { out, err } = await user.does(`${build} 2>/dev/null; ${build}; ls . build; cat build/n`)
     expect(out).toBe('2\n4\n.:\nbuild\npopuli.project.toml\n\nbuild:\nn\nmine')
-    const [, id] = /target stays on attic for the next command; `populi cp (\d+):PATH/.exec(err) ?? []
+    const [, id] = /attic keeps .*target.* for the next command; `populi cp (\d+):PATH/.exec(err) ?? []
     expect(await user.out(`populi cp ${id}:target/n ..; cat ../n`)).toBe('x\nx')
   })
 
@@ -185,7 +187,7 @@ describe('2 nodes: daily use', () => {
     expect((await user.type('R git rev-parse --git-dir')).err).toContain('not a git repository')
     expect(await user.out('populi run --on attic --with .git -- git describe --tags --dirty')).toBe('v1')
     const { out, err } = await user.does(
-      `echo new >a; R sh -c 'echo $POPULI_GIT_COMMIT $POPULI_GIT_DIRTY; ls -A'`,
+      `echo new >a; populi run --verbose --on attic --files -- sh -c 'echo $POPULI_GIT_COMMIT $POPULI_GIT_DIRTY; ls -A'`,
     )
     expect(out).toBe(`${commit} 1\na`)
     expect(await user.out(`populi task ${/task (\d+)/.exec(err)?.[1]}`)).toContain(
@@ -216,9 +218,9 @@ describe('2 nodes: daily use', () => {
   it('R15: --with wins, and what stays behind is named', async () => {
     const { out, err } =
       await user.does(`echo m >model.from-step-1000.pt; mkdir ../disk; echo d >../disk/set; ln -s ../disk data
-      populi run --on attic --with model.from-step-1000.pt --with data -- sh -c 'cat model.* data/set; mkdir .cache; touch .cache/r'`)
+      populi run --verbose --on attic --with model.from-step-1000.pt --with data -- sh -c 'cat model.* data/set; mkdir .cache; touch .cache/r'`)
     expect(out).toBe('m\nd')
-    expect(err).toContain('.cache stays on attic')
+    expect(err).toContain('attic keeps .cache')
   })
 
   it('R16: a deleted package is gone, also if it has a cache', async () => {
@@ -261,7 +263,7 @@ describe('2 nodes: the receiver decides where a file lands', () => {
       cat .populiignore; test ! -e populi.project.toml`)
     expect(out).toBe('.env')
     for (const name of ['.populiignore', 'populi.project.toml'])
-      expect(err).toContain(`${name} decides what populi or git do`)
+      expect(err).toContain(`${name} is a configuration file of populi or git`)
   })
 
   it('R24: private files stay private', async () => {

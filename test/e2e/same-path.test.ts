@@ -36,7 +36,7 @@ describe.runIf(canRunLaptopAndDesk()).each(['allowed', 'forbidden'] as const)(
 
         await user.until(
           `populi explain ${second}`,
-          mayMount ? 'has completed' : 'it waits for the copy of its folder',
+          mayMount ? 'has completed' : 'has to wait for the copy of its folder',
         )
         await user.does(`touch $GATE; populi wait ${holder} ${second}`)
         expect(await user.out(`populi logs ${holder}; populi logs ${second}; ls build`)).toBe(

@@ -63,6 +63,8 @@ const TASKS: Record<string, Record<string, Sample>> = {
     files: [true, ANY_TEXT, 'worker.command.files.workspace'],
     with: ['lines', ['lines'], 'task.folder.also'],
     keep: ['build', expect.arrayContaining(['build']), 'task.folder.keep'],
+    live: ['logs', ['logs']],
+    'same-path': [true, true],
     checkpoint: ['saved', 'saved', 'worker.command.files.checkpoint'],
     delete: [true, true, 'task.folder.deletes'],
     'follow-edits': [true, true, 'task.folder.followsEdits'],
@@ -90,6 +92,7 @@ const TASKS: Record<string, Record<string, Sample>> = {
     each: ['lines', 'first', 'worker.command.env.POPULI_ARRAY_LINE'],
     'shared-folder': [true, ANY_TEXT, 'worker.command.files.shared'],
     after: ['earlier:any', true, 'request.after.0.anyEnd'],
+    'no-same-path': [true, true],
   },
   everywhere: { label: ['big', ['big']], everywhere: [true, ['attic'], 'task.array.machines'] },
   group: {

@@ -43,13 +43,20 @@ async function createProject(mesh: LaptopAndDesk, { files, init = 'true', prepar
   return user
 }
 
+/** Asks only now and then, because each question takes CPU time from the tool. */
+const untilExplained = (user: UserShell, id: string, pattern: RegExp) =>
+  expect.poll(() => user.out(`populi explain ${id}`), { interval: 2000 }).toMatch(pattern)
+
 const oracles = new Map<Tool, { outputs: unknown[]; answer: string }>()
 
+/** Python would use its bytecode of another branch, if the checkouts fall into one second. */
 async function runAtHome(mesh: LaptopAndDesk, tool: Tool) {
   const user = await createProject(mesh, tool)
   const outputs = []
   for (const value of VALUES.slice(1))
-    outputs.push(lastLine(await user.out(`git checkout -q b${value}; ${tool.command}`)))
+    outputs.push(
+      lastLine(await user.out(`git checkout -q b${value}; rm -rf src/*/__pycache__; ${tool.command}`)),
+    )
   return { outputs, answer: await user.out(tool.ask) }
 }
 
@@ -66,7 +73,9 @@ describe.each(['allowed', 'forbidden'] as const)('with user namespaces %s', (nam
   async function type(user: UserShell, script: string) {
     const typed = await user.does(script)
     const transcripts = process.env['TRANSCRIPTS']
-    const said = typed.err.split('\n').filter((line) => /^(populi:| {2}hint:)/.test(line))
+    const said = `${typed.err}\n${typed.out}`
+      .split('\n')
+      .filter((line) => /^(populi:| {2}hint:|Task \d)/.test(line))
     if (transcripts)
       appendFileSync(join(transcripts, `${namespaces}.txt`), [`$ ${script}`, ...said, ''].join('\n'))
     for (const [, command = ''] of typed.err.matchAll(/`(git fetch [^`]+)`/g)) await user.does(command)
@@ -92,9 +101,9 @@ describe.each(['allowed', 'forbidden'] as const)('with user namespaces %s', (nam
       user,
       `git checkout -q b3; ${onDesk('submit', `WAIT; ${command}`).replace('WAIT', `'"$WAIT"'`)}`,
     )
-    await user.until(`populi explain ${first}`, 'runs on desk')
+    await untilExplained(user, first, /runs on desk/)
     const second = await type(user, `git checkout -q b4; ${onDesk('submit', command)}`)
-    await user.until(`populi explain ${second}`, /has completed|has failed|it waits for/)
+    await untilExplained(user, second, /has completed|has failed|waits? for (another|the copy)/)
     await type(user, `touch $GATE; populi wait ${first} ${second}`)
 
     const outputs = [alone, await user.out(`populi logs ${first}`), await user.out(`populi logs ${second}`)]

@@ -41,7 +41,7 @@ export const TOOLS: readonly Tool[] = [
   {
     name: 'an editable install with uv',
     files: PACKAGE,
-    prepare: 'uv venv -q --no-project ~/uv-env',
+    prepare: 'uv venv -q --no-project --python "$(command -v python)" ~/uv-env',
     command: `. ~/uv-env/bin/activate && PYTHONPATH=$TOOLS uv pip install -q --offline --no-build-isolation -e . && python train.py`,
     ask: '~/uv-env/bin/python train.py',
   },
@@ -169,7 +169,7 @@ print(sorted(round(torch.load(path)["state_dict"]["layer.bias"].item(), 3) for p
 `,
       '.gitignore': 'outputs\n',
     },
-    command: "python train.py 'hydra.run.dir=outputs/${value}'",
+    command: `python train.py 'hydra.run.dir=outputs/\${value}'`,
     ask: 'python ask.py',
   },
   {

@@ -104,13 +104,9 @@ function listMissingFiles(old: TaskView, nowUnixMs: number): Notice[] {
   const isWhole = waiting?.files === checkpoint?.home?.files && waiting?.bytes === checkpoint?.home?.bytes
   const hasMore = waiting && (!isWhole || stays.some(({ because }) => because === 'recent'))
   const isAtKeeper = checkpoint !== undefined && checkpoint.home === undefined
-  const node = hasMore
-    ? waiting.node
-    : isAtKeeper
-      ? submitter
-      : mayBeRunning && !(home ?? unfetched)
-        ? old.node
-        : undefined
+  const isUnreported = mayBeRunning && !(home ?? unfetched)
+  const unreached = isAtKeeper ? submitter : isUnreported ? old.node : undefined
+  const node = hasMore ? waiting.node : unreached
   const except = checkpoint?.home === undefined ? '' : ', except the checkpoints in this folder'
   return notice('files.results_missing', {
     reader: 'the new task',

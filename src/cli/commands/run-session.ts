@@ -187,7 +187,8 @@ export class RunSession {
     switch (event.type) {
       case 'folder':
         this.leftOut = event.leftOut
-        await this.tellVerbose(formatUploadSummary(event, this.request?.folder?.inside))
+        if (this.cli.notices.isVerbose)
+          await this.tell(formatUploadSummary(event, this.request?.folder?.inside), 'cyan')
         return this.cli.notices.print(
           this.options.quiet ? fromWarnings(event) : listUploadNotices(event, this.request?.folder?.inside),
         )
@@ -342,10 +343,6 @@ export class RunSession {
   async tellLeft(): Promise<void> {
     if (this.result && !this.cli.json)
       await this.cli.notices.print(listTaskNotices({ ...this.result, advice: undefined }))
-  }
-
-  private async tellVerbose(text: string): Promise<void> {
-    if (this.cli.notices.isVerbose) await this.tell(text, 'cyan')
   }
 
   /** Prints a status message without awaiting the write, which could block after the terminal has hung up. */

@@ -171,12 +171,10 @@ export function addSubmitCommand(cli: Cli, program: Command): void {
               paths:
                 sent?.unsaved && `${formatFileCountAndSize(sent.unsaved)} for which the store has no space`,
             }),
-            hasInput
-              ? notice('task.input_unused', {
-                  reader: 'a submitted command gets',
-                  advice: 'put it into a file, or use `populi run`',
-                })
-              : [],
+            notice('task.input_unused', {
+              reader: hasInput ? 'a submitted command gets' : undefined,
+              advice: 'put it into a file, or use `populi run`',
+            }),
             restartsAlways(resources) && resources?.image !== undefined
               ? notice('task.volumes_deleted', {})
               : [],
@@ -193,13 +191,16 @@ export function addSubmitCommand(cli: Cli, program: Command): void {
 
 const POLL_EVERY_MS = 250
 
+const STARTING: readonly string[] = ['placing', 'leasing', 'offered']
+/** With these reasons, the worker has the files, and the task may wait there for hours. */
+const TURNS: readonly string[] = ['copy_in_use', 'database_in_use']
+
 /** Says whether this machine may sleep. On a terminal, it first shows the upload until that is known. Ctrl-C does not cancel the task. */
 async function describeNeed(cli: Cli, first: TaskView, request: RunRequest): Promise<string | undefined> {
-  const isUnderWay = ({ state, source, needsThisNode, members }: TaskView): boolean =>
+  const uploads = first.folder !== undefined && first.members === undefined
+  const isUnderWay = ({ state, source, needsThisNode, reason = '' }: TaskView): boolean =>
     first.submitter === undefined
-      ? first.folder !== undefined &&
-        members === undefined &&
-        ['placing', 'leasing', 'offered'].includes(state)
+      ? uploads && STARTING.includes(state) && !TURNS.includes(reason)
       : source === 'note' && needsThisNode !== undefined
   if (!cli.io.stderr.isTerminal || !isUnderWay(first)) return keeperText(first, request)
   const line = new TransferProgressLine(cli.io)

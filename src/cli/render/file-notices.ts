@@ -7,6 +7,7 @@ import {
   formatFirstFew,
   fromWarnings,
   LIMITS,
+  NAMED_MAX,
   type Notice,
   type NoticeCode,
   notice,
@@ -23,7 +24,8 @@ type Folder = NonNullable<TaskView['folder']>
 /** The notices of a submission. @param start the user's current subfolder, to which `--with` is relative. */
 export function listUploadNotices(sent: NonNullable<Folder['sent']>, start = ''): Notice[] {
   const paths = sent.leftOut.filter(({ isNew }) => isNew).map((one) => relativeToStart(one, start))
-  const advice = `\`--with ${quoteForShell(paths.slice(0, 1))}\` uploads ${paths.length === 1 ? 'it' : 'one'}`
+  const options = quoteForShell(paths.slice(0, NAMED_MAX).flatMap((path) => ['--with', path]))
+  const advice = `\`${options}\` uploads ${paths.length === 1 ? 'it' : 'those'}`
   return [...fromWarnings(sent), ...notice('files.not_uploaded', { cause: '', paths, advice })]
 }
 

@@ -3,6 +3,7 @@
 import {
   CodedError,
   isLimitBlocker,
+  NAMED_MAX,
   type Notice,
   notice,
   quoteForShell,
@@ -101,12 +102,10 @@ export function formatTaskAdvice({ advice = '' }: TaskView): string | undefined 
 /** Lists the processes that the command left running, such as `python3 train.py (pid 4242)`; `undefined` if there are none. */
 export function formatLeftoverProcesses({ left = [] }: TaskView): string | undefined {
   if (left.length === 0) return undefined
-  const named = left.slice(0, LEFT_NAMED_MAX).map(({ pid, command }) => `${command} (pid ${pid})`)
-  const more = left.length > LEFT_NAMED_MAX ? ' and others' : ''
+  const named = left.slice(0, NAMED_MAX).map(({ pid, command }) => `${command} (pid ${pid})`)
+  const more = left.length > NAMED_MAX ? ' and others' : ''
   return `${named.join(', ')}${more}`
 }
-
-const LEFT_NAMED_MAX = 3
 
 /** The notices about an ended task. */
 export function listTaskNotices(task: TaskView): Notice[] {

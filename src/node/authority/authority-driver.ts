@@ -22,6 +22,7 @@ import {
   LIMITS,
   type Logger,
   type LogIndex,
+  limitExceeded,
   type PeerId,
   type ProtocolFeature,
   type Term,
@@ -329,11 +330,7 @@ export class AuthorityDriver {
 function refusal(reason: Exclude<ProposeResult, { accepted: true }>['reason'], self: PeerId): CodedError {
   switch (reason) {
     case 'too-large':
-      return new CodedError('limit.exceeded', {
-        what: 'a command for the authority',
-        got: 'too large',
-        max: `${RAFT_DEFAULTS.maxEntryBytes} bytes`,
-      })
+      return limitExceeded('a command for the authority', 'too large', `${RAFT_DEFAULTS.maxEntryBytes} bytes`)
     case 'too-many-uncommitted':
     case 'configuration-pending':
       return new CodedError('authority.overloaded')

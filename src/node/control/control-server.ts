@@ -15,6 +15,7 @@ import {
   InvariantError,
   LIMITS,
   type Logger,
+  limitExceeded,
   requireEncodableData,
   taskId,
   toCodedError,
@@ -176,11 +177,7 @@ function listenPrivately(server: Server, path: string): Promise<void> {
 /** `undefined` for an empty body. @throws CodedError `limit.exceeded`, `wire.malformed` */
 async function readJson(request: IncomingMessage): Promise<unknown> {
   const max = LIMITS.controlRequestBytesMax
-  const tooLong = new CodedError('limit.exceeded', {
-    what: 'the request',
-    got: 'too long',
-    max: `${max} bytes`,
-  })
+  const tooLong = limitExceeded('the request', 'too long', `${max} bytes`)
   if (Number(request.headers['content-length']) > max) throw tooLong
   try {
     // A client that sends an oversized body without Content-Length is disconnected without a response.

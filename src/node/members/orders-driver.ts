@@ -12,10 +12,11 @@
 import type { ClientCommand } from '../../authority/index.ts'
 import {
   type Clock,
-  CodedError,
+  type CodedError,
   checkLimit,
   LIMITS,
   type Logger,
+  limitExceeded,
   type NodeId,
   type PeerId,
   type Random,
@@ -251,11 +252,7 @@ export class OrdersDriver {
     } as OrderStatement)
     const order = decodeAdminOrder({ statement, signature: keys.sign(statement) })
     if (this.registry.merge(order) === 'full')
-      throw new CodedError('limit.exceeded', {
-        what: 'number of admin orders',
-        got: LIMITS.ordersMax + 1,
-        max: LIMITS.ordersMax,
-      })
+      throw limitExceeded('number of admin orders', LIMITS.ordersMax + 1, LIMITS.ordersMax)
     this.recordAccepted(order)
     this.expel()
     await this.save()

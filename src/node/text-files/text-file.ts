@@ -5,7 +5,7 @@
  */
 
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
-import { CodedError, tryOrUndefined } from '../../base/index.ts'
+import { CodedError, limitExceeded, tryOrUndefined } from '../../base/index.ts'
 
 const UTF_16_MARKS = [
   ['utf-16le', 0xff, 0xfe],
@@ -20,8 +20,7 @@ export function readTextFile(path: string, bytesMax: number): string {
   const file = openSync(path, 'r')
   try {
     const { size } = fstatSync(file)
-    const tooLarge = (got: string): CodedError =>
-      new CodedError('limit.exceeded', { what: path, got, max: `${bytesMax} bytes` })
+    const tooLarge = (got: string): CodedError => limitExceeded(path, got, `${bytesMax} bytes`)
     if (size > bytesMax) throw tooLarge(`${size} bytes`)
     // Pipes and devices report no size, so also enforce the limit while reading.
     const pieces: Buffer[] = []

@@ -898,7 +898,7 @@ call(lambda: gc.get_threshold())
 import numpy as np
 
 np.set_printoptions(precision=2)
-print(call(lambda: np.ones(1) / 3))
+print(np.array([call(abs, 1 / 3)]))
 
 # %% logging is set up here [says `logging.basicConfig` here does not reach]
 import logging

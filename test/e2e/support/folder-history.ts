@@ -156,7 +156,8 @@ export class FolderHistory {
     const { code, err } = await this.laptop.call([verb, id, ...options])
     expect(code, err).toBe(0)
     this.notices += err
-    if (/\d more/.test(err)) this.notices += Object.values(await this.laptop.call(['files', id])).join('')
+    if (/\d more|the other notices/.test(err))
+      this.notices += Object.values(await this.laptop.call(['files', id])).join('')
   }
 
   private async finishAll(): Promise<void> {

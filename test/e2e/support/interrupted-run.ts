@@ -28,5 +28,6 @@ export async function interruptedRun(from: DemoNode, options: readonly string[],
   const ended = once(child, 'close').then(([code, signal]) => code ?? signal)
   await expect.poll(() => printed.out).toBe('ready\n')
   child.kill('SIGINT')
+  await expect.poll(() => printed.err).toContain('cancelling task')
   return { child, printed, ended, taskId: /task (\d+)/.exec(printed.err)?.[1] ?? '' }
 }

@@ -11,7 +11,7 @@ import { UserShell } from './user-shell.ts'
 
 /** The kernel refuses user namespaces to a process in a chroot. */
 const chrootInto = (folder: string) => [
-  ...['unshare', '--mount', 'sh', '-c', 'mount --rbind / "$0" && exec chroot "$0" "$@"', folder],
+  ...['unshare', '--mount', 'sh', '-c', 'mount --rbind / "$0" && exec /usr/sbin/chroot "$0" "$@"', folder],
 ]
 
 export const canRunLaptopAndDesk = (): boolean =>

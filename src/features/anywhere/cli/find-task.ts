@@ -16,8 +16,8 @@ export async function findTask(cli: Cli, typed: string, ends: boolean): Promise<
   const found = await cli.clientOf(ANYWHERE_CALLS).findTask({ typed, ends }).catch(ignoreUnknownCallError)
   if (found === undefined) return undefined
   const { task, unasked } = found
-  // A name says enough, unless the command changes the task, or a machine that was not asked may have a newer one.
-  const isChoice = !task.taskId.startsWith(typed) && (typed === 'last' || ends || unasked.length > 0)
+  // A name says enough, unless a machine that was not asked may have a newer one.
+  const isChoice = !task.taskId.startsWith(typed) && (typed === 'last' || unasked.length > 0)
   if (isChoice && !cli.json && cli.io.stderr.isTerminal) {
     const name = typed === 'last' ? ` (${nameOfTask(task)})` : ''
     await cli.tell(`${typed} is task ${task.taskId}${name}${formatUnqueriedNodes(unasked)}`)

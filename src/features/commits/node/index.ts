@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs'
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { bundleNameOf } from '../../../base/index.ts'
+import { bundleNameOf, PROJECT_TOOLS } from '../../../base/index.ts'
 import type { FeatureParts, Host, TaskFiles } from '../../../node/index.ts'
 import type { OfferRecord, Outcome } from '../../../task/index.ts'
 import { listRefs, writeBundle } from './bundle.ts'
@@ -51,7 +51,7 @@ async function bundleNewRefs(copy: string, record: OfferRecord): Promise<Commits
   const toLines = (text: string): string[] => text.split('\n').filter(Boolean)
   const before = new Set(toLines(await readFile(refsFileOf(copy, record), 'utf8')))
   await rm(refsFileOf(copy, record))
-  const now = toLines(await listRefs(copy))
+  const now = toLines(await listRefs(copy)).filter((line) => !line.includes(PROJECT_TOOLS.scratchRefs))
   const toId = (line: string): string => line.replace(/ .*/, '')
   const known = new Set([...before].map(toId))
   const head = now.find((line) => line.endsWith(' HEAD')) ?? ''

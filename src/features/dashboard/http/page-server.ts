@@ -7,7 +7,7 @@ import type { AddressInfo, Socket } from 'node:net'
 import { extname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
-import { CodedError, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
+import { CodedError, LIMITS, type Logger, limitExceeded, toCodedError } from '../../../base/index.ts'
 import {
   ByteBudget,
   ConnectionLimiter,
@@ -128,7 +128,7 @@ export class DashboardHttpServer {
     const body = await readBody(request, max, this.bodyBudget)
     if (typeof body === 'string') {
       const got = Number(request.headers['content-length'] ?? max + 1)
-      throw new CodedError('limit.exceeded', { what: 'the size of the request', got, max })
+      throw limitExceeded('the size of the request', got, max)
     }
     this.bodyBudget.giveBack(body.length)
     return body.toString()

@@ -5,6 +5,7 @@ import {
   encode,
   LIMITS,
   type Logger,
+  limitExceeded,
   type NodeId,
   type PeerId,
   toCodedError,
@@ -99,8 +100,7 @@ export class AbsenceObserver {
     const max = LIMITS.absencesKeptMax
     if (this.all.size < max) return
     const oldest = [...this.all.values()].find(({ watch }) => watch.phase === 'over')
-    if (oldest === undefined)
-      throw new CodedError('limit.exceeded', { what: 'the number of absent machines', got: max + 1, max })
+    if (oldest === undefined) throw limitExceeded('the number of absent machines', max + 1, max)
     this.all.delete(oldest.watch.peer)
   }
 

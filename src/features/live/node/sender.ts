@@ -42,12 +42,13 @@ export class LiveSender {
 
   private pollAfter(ms: number): void {
     const { scheduler } = this.host
-    this.stopTimer = scheduler.after(ms, async () => {
+    const pollAndGoOn = async (): Promise<void> => {
       const beganAt = scheduler.now()
       await this.poll().catch(this.failed)
       const pauseMs = Math.min(LIMITS.livePauseMsMax, PAUSE_PER_POLL * (scheduler.now() - beganAt))
       if (this.stopTimer !== undefined) this.pollAfter(Math.max(POLL_MS, pauseMs))
-    })
+    }
+    this.stopTimer = scheduler.after(ms, () => void pollAndGoOn())
   }
 
   private async poll(): Promise<void> {

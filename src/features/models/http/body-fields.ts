@@ -1,7 +1,15 @@
 /** Locates a few fields in a request body without blocking the event loop, and parses only the small ones. */
 
 import { setImmediate } from 'node:timers/promises'
-import { CodedError, invalidInput, KiB, LIMITS, MiB, tryOrUndefined } from '../../../base/index.ts'
+import {
+  type CodedError,
+  invalidInput,
+  KiB,
+  LIMITS,
+  limitExceeded,
+  MiB,
+  tryOrUndefined,
+} from '../../../base/index.ts'
 
 export type ByteRange = readonly [start: number, end: number]
 
@@ -41,11 +49,11 @@ export async function findBodyFields(
   })
   await readInSlices(body, outline)
   if (outline.isTooDeep)
-    throw new CodedError('limit.exceeded', {
-      what: 'the nesting of the body',
-      got: `more than ${LIMITS.modelBodyDepthMax} levels`,
-      max: `${LIMITS.modelBodyDepthMax} levels`,
-    })
+    throw limitExceeded(
+      'the nesting of the body',
+      `more than ${LIMITS.modelBodyDepthMax} levels`,
+      `${LIMITS.modelBodyDepthMax} levels`,
+    )
   // A large body is checked only for balanced brackets. The server finds any other syntax errors.
   if (body.length <= PARSED_BYTES_MAX ? parseSmallJson(body) === undefined : !outline.isComplete)
     throw notJson(body)
@@ -62,8 +70,7 @@ export async function parseBoundedBody(body: Buffer): Promise<unknown> {
       if (mark === 'open' || mark === 'comma') values += 1
     }, LIMITS.modelBodyDepthMax),
   )
-  if (values > max)
-    throw new CodedError('limit.exceeded', { what: 'the number of values in the body', got: values, max })
+  if (values > max) throw limitExceeded('the number of values in the body', values, max)
   try {
     return JSON.parse(body.toString())
   } catch {

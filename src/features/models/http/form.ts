@@ -1,7 +1,7 @@
 /** Finds and replaces the field `model` in a `multipart/form-data` body (RFC 7578). All other bytes stay as they are. */
 
 import { setImmediate } from 'node:timers/promises'
-import { CodedError, invalidInput, KiB, LIMITS, MiB } from '../../../base/index.ts'
+import { invalidInput, KiB, LIMITS, limitExceeded, MiB } from '../../../base/index.ts'
 import { formatValueForError } from '../../../base/values/index.ts'
 import type { ByteRange } from './body-fields.ts'
 import type { Body } from './call.ts'
@@ -40,11 +40,7 @@ export async function findFormModelRange(body: Buffer, boundary: string): Promis
   let span: ByteRange | undefined
   for (let parts = 0; body.toString('latin1', start, start + 2) !== '--'; parts++) {
     if (parts === LIMITS.modelFormPartsMax)
-      throw new CodedError('limit.exceeded', {
-        what: 'the number of fields in the form',
-        got: `more than ${parts}`,
-        max: parts,
-      })
+      throw limitExceeded('the number of fields in the form', `more than ${parts}`, parts)
     const next = await endOf(delimiter, body, start)
     const part = body.subarray(start, next - delimiter.length)
     const valueAt = part.subarray(0, HEADERS_BYTES_MAX).indexOf('\r\n\r\n') + 4

@@ -1,6 +1,13 @@
 /** Runs the actions of fired rules: notifications, speech, commands and admin orders. Counts them and records them in the audit log. */
 
-import { CodedError, invalidInput, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
+import {
+  type CodedError,
+  invalidInput,
+  LIMITS,
+  type Logger,
+  limitExceeded,
+  toCodedError,
+} from '../../../base/index.ts'
 import { formatDuration } from '../../../base/values/index.ts'
 import type { CoreClient } from '../../../node/control/index.ts'
 import { type AuditRecorder, CAUSED_BY_VARIABLE } from '../../../node/index.ts'
@@ -113,10 +120,7 @@ export class RuleActionRunner {
     const change = { who: `rule ${message.rule}`, action: 'message.speak', subject: message.text }
     const failed = (thrown: unknown): void => audit.record(change, this.failure(message.rule, thrown).code)
     const max = LIMITS.noticesWaitingMax
-    if (this.unspoken >= max)
-      return failed(
-        new CodedError('limit.exceeded', { what: 'the number of texts to speak', got: max + 1, max }),
-      )
+    if (this.unspoken >= max) return failed(limitExceeded('the number of texts to speak', max + 1, max))
     this.unspoken += 1
     this.speaking = Promise.all([this.speaking, posted])
       .then(() => deliver({ name: 'speak', type: 'command', command }, message))

@@ -82,7 +82,7 @@ function addAdd(cli: Cli, group: Command): void {
       const settings = buildScheduleFromOptions(cli, options, words)
       refuseWhatWouldFail(settings, options)
       const replaces = options.replace === true
-      const added = await ask(cli, { does: 'add', name, settings, replaces }, formatNextRuns)
+      await ask(cli, { does: 'add', name, settings, replaces }, formatNextRuns)
       await warnAboutUnreplacedPaths(cli, settings)
       if (settings.argv.some((word) => word.includes('\\%')))
         await cli.notices.print(notice('schedule.percent', {}))

@@ -2,7 +2,7 @@
 
 import { z } from 'zod'
 import type { SignedScheduleDefinition } from '../../../authority/index.ts'
-import { CodedError, LIMITS } from '../../../base/index.ts'
+import { CodedError, LIMITS, limitExceeded } from '../../../base/index.ts'
 import { type AdminOrderSigner, fromJson, toJson } from '../../../node/index.ts'
 import { scheduleInputSchema } from '../spec.ts'
 import { Timetable } from '../timetable.ts'
@@ -30,7 +30,7 @@ export function signScheduleSettings(
   const [got, max] = [Buffer.byteLength(json), LIMITS.scheduleBytesMax]
   if (got <= max) return { json, signature: keys.sign(statementOf(name, json)) }
   const what = 'the schedule with its command and variables'
-  throw new CodedError('limit.exceeded', { what, got: `${got} bytes`, max: `${max} bytes` })
+  throw limitExceeded(what, `${got} bytes`, `${max} bytes`)
 }
 
 export const hasValidScheduleSignature = (

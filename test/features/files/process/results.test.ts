@@ -1,6 +1,15 @@
 /** Limits and rare ways of results and snapshots. */
 import { spawnSync } from 'node:child_process'
-import { chownSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import {
+  chownSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { encode, LIMITS } from '../../../../src/base/index.ts'
@@ -141,4 +150,37 @@ test('a task that waits is told when it gets only one of two results for a file'
     async (from) => from as { notices?: unknown },
   )
   expect(notices).toMatchObject([{ code: 'files.input_collision', text: expect.stringMatching(/: model$/) }])
+})
+
+test('results stay out of a folder that was made anew after them', async () => {
+  const mesh = new Household()
+  const out = join(mesh.folder, 'out')
+  mkdirSync(out)
+  const begun = await mesh.begin('attic', await mesh.submit())
+  write(begun.folder, { 'out/model': '' })
+  await mesh.end(begun)
+  const renew = () => {
+    rmSync(out, { recursive: true })
+    mkdirSync(out)
+    return statSync(out).birthtimeMs
+  }
+  await expect
+    .poll(renew)
+    .toBeGreaterThan(
+      statSync(join(begun.folder, 'out/model'), { throwIfNoEntry: false })?.ctimeMs ?? Date.now(),
+    )
+  expect((await mesh.fetch(begun)).beside).toMatchObject([{ path: 'out' }])
+  expect(readdirSync(out)).toEqual([])
+})
+
+test('N1: an ignored path is new once in each folder, and a repository once on a machine', async () => {
+  const mesh = new Household()
+  const listNew = async (folder: string) => {
+    write(folder, { '.gitignore': 'data\n', 'data/set': '', '.git/HEAD': '' })
+    const { leftOut } = await mesh.submit({ folder })
+    return leftOut.flatMap(({ path, isNew }) => (isNew ? path : []))
+  }
+  expect(await listNew(mesh.folder)).toEqual(['.git', 'data'])
+  expect(await listNew(mesh.folder)).toEqual([])
+  expect(await listNew(temporaryFolder())).toEqual(['data'])
 })

@@ -260,7 +260,7 @@ describe('a copy to a path of the user', () => {
     write(to, { log: 'old' })
     await using _file = await open(join(to, 'log'), 'a')
     const { warnings } = await pair.copy(await pair.offer({ kind: 'path', path: pair.folder }), to)
-    expect(warnings).toEqual([expect.stringMatching(/has the old version.*log$/)])
+    expect(warnings).toEqual([expect.stringMatching(/has the old version of .*log open/)])
   })
 
   test('keeps a file read-only, and names one that its group can no longer read', async () => {

@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { CodedError, LIMITS } from '../../../../base/index.ts'
+import { LIMITS, limitExceeded } from '../../../../base/index.ts'
 import { replaceFileSync } from '../../../../os/index.ts'
 import { STATE_FOLDER_NAME as STATE_FOLDER } from '../../core/index.ts'
 import type { WriteBarrier } from '../barrier.ts'
@@ -68,11 +68,7 @@ export class Workspaces {
     const place = this.taken.get(execution) ?? this.placesOf(id).find((one) => this.holders(one).length === 0)
     const max = LIMITS.workspaceCopiesMax
     if (place === undefined)
-      throw new CodedError('limit.exceeded', {
-        what: 'the number of commands that run in the same folder',
-        got: max + 1,
-        max,
-      })
+      throw limitExceeded('the number of commands that run in the same folder', max + 1, max)
     const root = join(this.root, place)
     mkdirSync(join(root, STATE_FOLDER), { recursive: true })
     const before = this.readState(place, 'name')

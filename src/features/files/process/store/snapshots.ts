@@ -74,7 +74,8 @@ export class Snapshots {
       return this.keep(request, { ...last, snapshot: { ...last.snapshot, order: this.orderAfter(last) } })
     const { view, state } = known ?? (await readGitView(folder))
     return await store.turns.run(folder, async () => {
-      const keep = [...new Set([...(request.keep ?? []), ...this.listOwnBuilds(request)])]
+      const scratch = [PROJECT_TOOLS.scratchFolder].filter((path) => existsSync(join(folder, path, '..')))
+      const keep = [...new Set([...(request.keep ?? []), ...this.listOwnBuilds(request), ...scratch])]
       const scan = (results: EarlierResults, sinceUnixMs?: number): ReturnType<typeof scanFolder> =>
         scanFolder(folder, also, { alsoIfThere, keep, results, sinceUnixMs, git: view })
       const list = (): Entry[] => scan(new EarlierResults(store.placed.of(folder), after)).entries
@@ -114,15 +115,23 @@ export class Snapshots {
     })
   }
 
-  /** @returns whether no earlier scan of the folder has left a path out. */
+  /** @returns whether no earlier scan of the folder has left a path out. A repository is news only once on a machine. */
   private recordLeftOut(
     folder: string,
     { leftOut, newlyIgnored }: ReturnType<typeof scanFolder>,
   ): (path: string) => boolean {
-    const file = join(this.store.newest.folderOf(hashedName(folder)), 'left-out')
-    const known = new Set(readNonEmptyText(file)?.split('\0'))
-    const all = new Set([...known, ...leftOut.map(({ path }) => path), ...newlyIgnored])
-    if (all.size > known.size) writeFileSync(file, [...all].slice(-LIMITS.leftOutScansTotalMax).join('\0'))
+    const record = (place: string, paths: readonly string[]): string[] => {
+      const file = join(place, 'left-out')
+      const before = readNonEmptyText(file)?.split('\0') ?? []
+      const all = [...new Set([...before, ...paths])]
+      if (all.length > before.length) writeFileSync(file, all.slice(-LIMITS.leftOutScansTotalMax).join('\0'))
+      return before
+    }
+    const paths = [...leftOut.map(({ path }) => path), ...newlyIgnored]
+    const known = new Set([
+      ...record(this.store.newest.folderOf(hashedName(folder)), paths),
+      ...record(this.store.root, paths.includes('.git') ? ['.git'] : []),
+    ])
     // An ignored folder with results in it is listed by its other entries.
     return (path) => !path.split('/').some((_, at, names) => known.has(names.slice(0, at + 1).join('/')))
   }
