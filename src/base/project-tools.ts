@@ -15,7 +15,7 @@ export const PROJECT_TOOLS = {
   condaEnvironmentList: '.conda/environments.txt',
   /** MLflow stores the absolute path of every artifact, and its client at home looks there. */
   trackerStores: ['mlruns', 'mlflow.db'],
-  /** What trackers and package builders write, and no later command reads. */
+  /** Output folders of trackers and package builders, which no later command reads. */
   neverInputs: /(^|\/)(mlruns|wandb|[^/]+\.egg-info)(\/|$)/,
   /** DVC's locks, and the refs that it uses while an experiment runs. */
   scratchFolder: '.dvc/tmp',

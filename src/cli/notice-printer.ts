@@ -22,7 +22,7 @@ export class NoticePrinter {
       .filter((one) => this.isVerbose || NOTICE_RANKS[rankOf(one)] !== 'detail')
       .filter(({ text }) => !this.seen.has(text) && this.seen.add(text))
       .sort((one, other) => rankOf(one) - rankOf(other))
-    // What a run has said before its start must not hide that its results are missing.
+    // Notices from before the start of a run must not hide that its results are missing.
     const count = Math.max(
       LIMITS.printedNoticesMax - this.printed,
       unseen[0] && rankOf(unseen[0]) === 0 ? 1 : 0,

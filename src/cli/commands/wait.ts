@@ -122,7 +122,7 @@ async function listEarlierSteps(cli: Cli, last: TaskView, told: readonly TaskId[
   const ids = listTasksOfRanges(last.folder?.after).filter((id) => !told.includes(id))
   const steps = await Promise.all(ids.map((id) => cli.client.task(id).catch(() => undefined)))
   return steps.flatMap((step) => {
-    // What had arrived before the submission was said then.
+    // Results that had arrived before the submission were reported then.
     if (
       step === undefined ||
       step.partOf !== undefined ||

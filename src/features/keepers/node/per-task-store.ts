@@ -3,7 +3,7 @@ import { type AgeMeter, type Logger, toCodedError } from '../../../base/index.ts
 import { fromJson, type Host, type Rpc, toJson } from '../../../node/index.ts'
 import type { ListableMetaStore } from '../../../store/index.ts'
 
-/** What the sender and the keeper of a hand-over both need. */
+/** The parts that the sender and the keeper of a hand-over share. */
 export interface HandOverSideInit extends Pick<Host, 'clock' | 'scheduler' | 'logger'> {
   readonly rpc: Rpc
   readonly meta: ListableMetaStore

@@ -15,7 +15,7 @@ import { listLivePaths, OFFER_LIVE_FILES } from './messages.ts'
 
 export function receiveLiveFiles(host: Host, { client, sourceAt }: FileTransfers): void {
   const { rpc, submitter } = host.node
-  /** What keepers have said about the tasks that they keep, by task and worker. */
+  /** The reports of keepers about the tasks that they keep, by task and worker. */
   const confirmed = new Map<string, { task: TaskDetailView; atMs: number }>()
 
   const findFolder = (id: string): string | undefined => {

@@ -16,7 +16,7 @@ export function chooseRoot({ origin, copy, remembered, originNeed }: PathFacts):
   return remembered.find((path) => path !== copy)
 }
 
-/** What a command does that cannot have a mount: it runs where it is, waits for the copy that is remembered, or is refused. */
+/** The plan for a command that cannot have a mount: it runs where it is, waits for the copy that is remembered, or is refused. */
 export function planWithoutMount({
   origin,
   copy,

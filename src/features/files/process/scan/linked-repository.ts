@@ -8,7 +8,7 @@ import type { FolderSnapshotStore } from '../store/store.ts'
 import { sizeOf, walk } from '../walk.ts'
 import { findGitFolders } from './ignore-files.ts'
 
-/** What all worktrees have in common, by gitrepository-layout(5). */
+/** The paths that all worktrees have in common, by gitrepository-layout(5). */
 const COMMON = /^(config|packed-refs|shallow|logs|(objects|refs|info|hooks|lfs|logs\/refs)(\/.*)?)$/s
 const LINKS = /^(modules|worktrees|commondir|gitdir|locked|config\.worktree)$|\.lock$/
 const OTHER_WORK_TREE = /^\s*(worktree|bare)\s*=.*\n/gim
