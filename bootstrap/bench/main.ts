@@ -27,6 +27,7 @@ import { reportStart } from './start.ts'
 import { reportCancel, reportTasks } from './task-benches.ts'
 import { reportTaskHistory } from './task-history.ts'
 import { reportTracing } from './tracing.ts'
+import { reportWan } from './wan.ts'
 
 const REPORTS: Record<BenchName, (bench: Bench) => Promise<Report>> = {
   leases: reportLeases,
@@ -50,6 +51,7 @@ const REPORTS: Record<BenchName, (bench: Bench) => Promise<Report>> = {
   companion: reportCompanion,
   files: reportFiles,
   'edit-run': reportEditRun,
+  wan: reportWan,
   schedules: reportSchedules,
   backup: reportBackup,
   scrape: reportScrape,

@@ -1,6 +1,9 @@
 import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
+import { LINKS } from '../testbeds/link/slow-link.ts'
 import { BenchFailure } from './bench-failure.ts'
+
+const WAN_ROWS = ['csv', 'first-run', 'edit-run', 'many-files', 'each', 'array', 'idle', 'beside-upload']
 
 export const USAGE = `npm run bench -- NAME [options]
 
@@ -22,6 +25,7 @@ export const USAGE = `npm run bench -- NAME [options]
   shell     time from a key to its echo on another node, time of a short command, and speed of input, output and a port
   files     time until a folder is on another machine, when it is new, unchanged or changed a little
   edit-run  time of \`run --files\` after one edit, on a quiet and on a busy disk, compared with the last release
+  wan       time and bytes of copies, runs and arrays over two slow links, and the traffic of an idle laptop; needs root
   interrupt time until a task is quiet that a newer one of its session has replaced
   companion time until the dashboard is live again after its link was broken
   page      time until Chromium shows the first rows of the dashboard, beside a static page
@@ -36,22 +40,24 @@ export const USAGE = `npm run bench -- NAME [options]
   --voters N    1, 3 or 5 (3); not for idle and detect
   --nodes N     idle 20, detect 5, placement 1000
   --clients N   concurrent clients (leases, facade, history 64, tasks, tracing 48, failover, models 16)
-  --rounds N    rounds per contestant (facade 3, leases, tasks, tracing, cancel, schedules, backup, python 5, task-history 15, failover 25, edit-run 30, start, detect, shell, page, companion 10, files, model-copy 3, placement 50, interrupt 1000, scrape 500, models 300)
-  --seconds N   length of a round of leases, facade, tasks and tracing (3); rest before the memory is measured in start (60) and task-history (300)
+  --rounds N    rounds per contestant (facade 3, leases, tasks, tracing, cancel, schedules, backup, python 5, task-history 15, failover 25, edit-run 30, start, detect, shell, page, companion 10, files, model-copy, wan 3, placement 50, interrupt 1000, scrape 500, models 300)
+  --seconds N   length of a round of leases, facade, tasks and tracing (3); rest before the memory is measured in start (60) and task-history (300); idle time and upload in wan (120)
   --grants N    grants in history (1000000)
   --minutes N   length of idle (10) and soak (90)
   --stream-gib N  tasks: measures instead one command that prints this much
-  --percent N   size of the arrays, the folders of files and edit-run, the model of model-copy, the streams of shell and the history of task-history, compared with the usual one (100)
+  --percent N   size of the arrays, the folders of files, edit-run and wan, the model of model-copy, the streams of shell and the history of task-history, compared with the usual one (100)
   --peer cron   compares with Debian's cron (schedules); needs root, and a minute for each round
   --peer dask   compares with dask.distributed (python)
   --peer etcd   compares with etcd (leases, facade, failover, backup)
   --peer hyperqueue  compares with HyperQueue, which is installed from PyPI (array)
   --peer serf   compares with serf (detect)
   --peer ssh    compares with OpenSSH (shell)
-  --peer rsync  compares with rsync over ssh (model-copy), and also with rsync --fsync (files, array-files)
+  --peer rsync  compares with rsync over ssh (model-copy, wan), and also with rsync --fsync (files, array-files)
   --peer litellm  compares with LiteLLM's proxy (models)
   --peer http   the comparison that tasks makes by default
   --peer release  compares with the last release (leases, tasks); start and edit-run always do
+  --link NAME   wan: only away or only hotspot
+  --rows A,B    wan: only some of ${WAN_ROWS.join(', ')}
   --tuned       failover: also measures etcd with an election timeout like ours
   --dir PATH    folder for the data directories; must be on a disk (${tmpdir()})
   --json        prints the result as one line of JSON; all other output goes to standard error
@@ -76,6 +82,7 @@ const BENCHES = [
   'shell',
   'files',
   'edit-run',
+  'wan',
   'interrupt',
   'companion',
   'page',
@@ -102,6 +109,8 @@ export interface BenchOptions {
   readonly streamGiB: number | undefined
   readonly peer: string | undefined
   readonly tuned: boolean
+  readonly link: string | undefined
+  readonly rows: readonly string[] | undefined
   readonly dir: string
   readonly json: boolean
 }
@@ -145,6 +154,7 @@ const SHAPES: Record<BenchName, Shape> = {
   placement: { size: 'nodes', nodes: 1000, nodesMin: 1, peer: undefined, clients: 0, rounds: 50 },
   files: { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'rsync', clients: 0, rounds: 3 },
   'edit-run': { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'release', clients: 0, rounds: 30 },
+  wan: { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'rsync', clients: 0, rounds: 3, seconds: 120 },
   interrupt: { size: 'nodes', nodes: 3, nodesMin: 2, peer: undefined, clients: 0, rounds: 1000 },
   companion: { size: 'nodes', nodes: 3, nodesMin: 1, peer: undefined, clients: 0, rounds: 10 },
   page: { size: 'nodes', nodes: 3, nodesMin: 1, peer: undefined, clients: 0, rounds: 10 },
@@ -178,6 +188,8 @@ export function readOptions(argv: readonly string[]): BenchOptions {
     streamGiB: readStream(bench, values['stream-gib'], values.peer),
     peer: readPeer(bench, shape, values.peer),
     tuned: values.tuned,
+    link: values.link && oneOf('link', values.link, Object.keys(LINKS)),
+    rows: values.rows?.split(',').map((row) => oneOf('rows', row, WAN_ROWS)),
     dir: values.dir,
     json: values.json,
   }
@@ -234,6 +246,8 @@ function parse(argv: readonly string[]) {
         percent: { type: 'string' },
         'stream-gib': { type: 'string' },
         peer: { type: 'string' },
+        link: { type: 'string' },
+        rows: { type: 'string' },
         tuned: { type: 'boolean', default: false },
         dir: { type: 'string', default: tmpdir() },
         json: { type: 'boolean', default: false },
@@ -249,4 +263,9 @@ function wholeNumber(name: string, text: string | undefined, usual: number): num
   if (!/^[1-9]\d{0,8}$/.test(text))
     throw new BenchFailure(`--${name} ${text}: expected a whole number of at least 1`)
   return Number(text)
+}
+
+function oneOf(name: string, text: string, known: readonly string[]): string {
+  if (!known.includes(text)) throw new BenchFailure(`--${name} ${text}: expected one of ${known.join(', ')}`)
+  return text
 }

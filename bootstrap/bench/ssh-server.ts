@@ -4,24 +4,28 @@ import { once } from 'node:events'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { userInfo } from 'node:os'
 import { join } from 'node:path'
+import type { LinkEnd, SlowLink } from '../testbeds/link/slow-link.ts'
 import { BenchFailure } from './bench-failure.ts'
 import { freePorts, until } from './contestant.ts'
 
 /** Debian's `sshd` refuses to start as root without this empty folder, which only its service creates. */
 const RUN_FOLDER = '/run/sshd'
 const READY_WITHIN_MS = 30_000
+const LOOPBACK: LinkEnd = { address: '127.0.0.1', prefix: [] }
 
 export class SshServer {
   readonly version: string
   private readonly folder: string
   private readonly home: string
+  private readonly ends: Pick<SlowLink, 'laptop' | 'desk'>
   private server: ChildProcess | undefined
 
   /**
    * @param home by default one without a `.bashrc`, whose time would count against every transfer.
    * @throws BenchFailure when the programs are not installed.
    */
-  constructor(folder: string, home = folder) {
+  constructor(folder: string, home = folder, ends: SshServer['ends'] = { laptop: LOOPBACK, desk: LOOPBACK }) {
+    this.ends = ends
     this.home = home
     this.folder = folder
     this.version = installedVersion()
@@ -29,12 +33,13 @@ export class SshServer {
 
   async start(): Promise<void> {
     const [port = 0] = await freePorts(1)
+    const { address, prefix } = this.ends.desk
     const hostKey = join(this.folder, 'ssh-host')
     for (const path of [hostKey, this.key])
       execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', path])
     await writeFile(
       this.serverFile,
-      `ListenAddress 127.0.0.1:${port}
+      `ListenAddress ${address}:${port}
 HostKey ${hostKey}
 AuthorizedKeysFile ${this.key}.pub
 StrictModes no
@@ -50,7 +55,7 @@ SetEnv HOME=${this.home}
     await writeFile(
       this.clientFile,
       `Host there
-HostName 127.0.0.1
+HostName ${address}
 Port ${port}
 User ${userInfo().username}
 IdentityFile ${this.key}
@@ -65,14 +70,14 @@ ControlPath ${this.control}
     )
     if (process.getuid?.() === 0) await mkdir(RUN_FOLDER, { recursive: true })
     // `sshd` starts itself again for each connection, so it needs its whole path.
-    const start = `exec "$(PATH=$PATH:/usr/sbin command -v sshd)" -D -f "$0"`
+    const start = `exec ${prefix.join(' ')} "$(PATH=$PATH:/usr/sbin command -v sshd)" -D -f "$0"`
     this.server = spawn('sh', ['-c', start, this.serverFile], { stdio: ['ignore', 'ignore', 'inherit'] })
     await until('ssh reaches its server', READY_WITHIN_MS, () => this.succeeds(['true']))
   }
 
   /** The arguments before a command there. Each call makes a connection of its own. */
   argv(...options: readonly string[]): readonly string[] {
-    return ['ssh', '-F', this.clientFile, '-S', 'none', ...options, 'there']
+    return [...this.ends.laptop.prefix, 'ssh', '-F', this.clientFile, '-S', 'none', ...options, 'there']
   }
 
   /** The same over a connection that stays open (`ControlMaster`). */
@@ -82,8 +87,17 @@ ControlPath ${this.control}
 
   async openControl(): Promise<void> {
     // Its output would keep the caller waiting, because the connection stays in the background.
-    const open = ['-F', this.clientFile, '-M', '-f', '-N', 'there']
-    await once(spawn('ssh', open, { stdio: 'ignore' }), 'exit')
+    const [program, ...open] = [
+      ...this.ends.laptop.prefix,
+      'ssh',
+      '-F',
+      this.clientFile,
+      '-M',
+      '-f',
+      '-N',
+      'there',
+    ]
+    await once(spawn(program, open, { stdio: 'ignore' }), 'exit')
   }
 
   async end(): Promise<void> {

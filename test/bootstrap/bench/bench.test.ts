@@ -43,6 +43,18 @@ const tasks = z.strictObject({
   machine,
 })
 
+const traffic = z.strictObject({ timeMs: positive, bytes: positive })
+const wan = z.looseObject({
+  bench: z.literal('wan'),
+  ours: z.strictObject({
+    away: z.strictObject({
+      csv: traffic.extend({ bytes: positive.max(1_250_000 / 4) }),
+      'edit-run': traffic.extend({ bytes: positive.max(50_000) }),
+      each: traffic,
+    }),
+  }),
+})
+
 const cancel = z.strictObject({
   bench: z.literal('cancel'),
   ours: z.looseObject({
@@ -146,6 +158,7 @@ test.each([
   ['2 nodes', shell, 'shell --rounds 1 --percent 10'],
   ['2 nodes', scrape, 'scrape --rounds 5'],
   ['2 nodes of each version', editRun, 'edit-run --rounds 1 --percent 1'],
+  ['2 nodes on a slow link', wan, 'wan --link away --rows csv,edit-run,each --rounds 1 --percent 5'],
   ['2 files processes', files, 'files --rounds 1 --percent 1'],
 ])(
   '%s: a bench with --json ends with one line that holds the figures: %#',
