@@ -1,4 +1,4 @@
-import { MiB } from '../units.ts'
+import { KiB, MiB } from '../units.ts'
 
 /** The part of the limits about the files that tasks upload and download. */
 export const FILES_LIMITS = {
@@ -113,6 +113,14 @@ export const FILES_LIMITS = {
    * with an older version of the file.
    */
   fileBlocksUsual: 2000,
+  /** The content that is sent with a list of files, before the receiver has asked for it. A hotspot needs a quarter of a second for it. */
+  attachedBytesMax: 64 * KiB,
+  /** The files in that content, and the small results that a worker remembers. */
+  attachedFilesMax: 256,
+  /** A hello or its reply inside a message between nodes, where it delays heartbeats. A larger one gets a connection of its own. */
+  inlineOpeningBytesMax: 128 * KiB,
+  /** Such replies that a node awaits at a time. Further transfers get a connection of their own. */
+  inlineOpeningsMax: 16,
   /** Time without a byte after which a transfer counts as interrupted. The other side may have to read a large folder first. */
   filesSilentMsMax: 60_000,
   /** Copies of one workspace, for commands that run in the same folder at a time. Above the limit, a command is refused with `limit.exceeded`. */

@@ -1,7 +1,7 @@
 /** The node-to-node requests that coordinate file transfers. The content itself flows between the nodes' files processes. */
 
 import { z } from 'zod'
-import { LIMITS } from '../../../base/index.ts'
+import { bytesSchema, LIMITS } from '../../../base/index.ts'
 import {
   EMPTY_OBJECT_SCHEMA,
   peerErrorSchema,
@@ -40,6 +40,9 @@ const checkpointsAnswer = z.object({
   settled: z.array(z.object({ name, stamp: z.string().max(LIMITS.idBytesMax) })).max(LIMITS.checkpointsMax),
 })
 
+/** The hello of a transfer, or the reply to it. Nodes before version 0.5 ignore both. */
+const opening = bytesSchema.refine(({ length }) => length <= LIMITS.inlineOpeningBytesMax).optional()
+
 const treeRequest = z.discriminatedUnion('kind', [
   /** The input folder of a task that the serving node submitted. `ended` lists finished executions whose end reports may still be in transit. */
   z.object({
@@ -75,6 +78,7 @@ const serveAnswer = z.object({
   /** Only for a task's input folder: `warnings` go to the task's output, and `resumes` is the earlier execution whose files are restored. */
   warnings: z.array(z.string()).max(LIMITS.folderWarningsMax).optional(),
   resumes: id.optional(),
+  opening,
 })
 export type ServeAnswer = z.output<typeof serveAnswer>
 
@@ -127,7 +131,7 @@ export const ROLES_BY_TREE_KIND = {
 export const SERVE_FILE_TREE = peerRequest('files.serve', {
   roles: ALL,
   isIdempotent: true,
-  input: treeRequest,
+  input: treeRequest.and(z.object({ hello: opening })),
   output: serveAnswer,
 })
 /** Confirms that the requesting node has received the files. */

@@ -73,7 +73,7 @@ export function serveFiles(init: ServedFilesInit): void {
       await client.call('collect', { execution: tree.execution, isInterrupted: true })
       return client.serve(tree)
     })
-  rpc.handle(SERVE_FILE_TREE, async (tree, from) => {
+  rpc.handle(SERVE_FILE_TREE, async ({ hello, ...tree }, from) => {
     refuseRole(from, tree.kind === 'path' && paths.isGiven(from, tree) ? 'given path' : tree.kind)
     if (tree.kind === 'path') return paths.serve(from, tree)
     refuse(from, tree)
@@ -84,7 +84,9 @@ export function serveFiles(init: ServedFilesInit): void {
       ? await init.inputs.serve(taskId(tree.task), from, tree.ended)
       : await serve(tree.kind === 'checkpoint' ? checkpointTree(tree) : plain(tree, from))
     served.set(keyOf(tree, from), answer.id)
-    return answer
+    const opening =
+      hello && (await client.call('open', { id: answer.id, hello: Buffer.from(hello).toString('base64') }))
+    return opening ? { ...answer, opening: Buffer.from(opening, 'base64') } : answer
   })
 
   rpc.handle(LIST_CHECKPOINTS, async ({ execution }) => {

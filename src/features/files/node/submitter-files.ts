@@ -45,6 +45,7 @@ import type {
   ScanRequest,
   ScanSummary,
 } from '../process/index.ts'
+import { helloForNewTree } from '../process/index.ts'
 import { type FolderTask, warnAboutLeftFiles, warnAboutOpenTasks } from './earlier-task-warnings.ts'
 import { resultsIdOf } from './results-id.ts'
 import { checkServerData, type EarlierServer } from './server-data.ts'
@@ -273,7 +274,12 @@ export class SubmitterFiles implements ResultDownloadService {
   ): Promise<Receipt> {
     const attempt = of ?? present(record.attempt, 'the attempt of a task that has ended')
     const execution = resultsIdOf(record, attempt)
-    const { from } = await requestFileTree(this.init, attempt.peer, { kind: 'held', execution })
+    const { from } = await requestFileTree(
+      this.init,
+      attempt.peer,
+      { kind: 'held', execution },
+      helloForNewTree(),
+    )
     return this.init.client.call(
       'bringHome',
       { ...originOf(record, attempt), ...how, execution, from },

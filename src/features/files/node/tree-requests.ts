@@ -1,6 +1,6 @@
 /** Asks other nodes to start or stop serving a file tree, and resolves the address from which to download it. */
 
-import { CodedError, type PeerId, toCodedError } from '../../../base/index.ts'
+import { CodedError, LIMITS, type PeerId, toCodedError } from '../../../base/index.ts'
 import type { Transport } from '../../../node/index.ts'
 import type { Rpc } from '../../../node/peers/index.ts'
 import type { FilesProgress } from '../../../task/index.ts'
@@ -21,15 +21,32 @@ export interface FileTransferNetwork {
   readonly tunnels?: Pick<FileTunnels, 'portTo'> | undefined
 }
 
-/** Asks a peer to serve a file tree. @returns where to download it, and what the peer says about it. @throws CodedError of the peer, `net.*` */
+/** For each node, the requests with a hello that await their answer. */
+const openings = new WeakMap<Rpc, number>()
+
+/**
+ * Asks a peer to serve a file tree.
+ * @param greeting the hello of the transfer, to which the peer may reply at once.
+ * @returns where to download it, and what the peer says about it.
+ * @throws CodedError of the peer, `net.*`
+ */
 export async function requestFileTree(
   links: FileTransferNetwork,
   peer: PeerId,
   tree: TreeRequest,
-): Promise<{ from: TransferSource } & Omit<ServeAnswer, keyof ServedTreeAccess>> {
-  const answer = await links.rpc.request(peer, SERVE_FILE_TREE, tree, SERVE_TIMEOUT_MS)
-  const { name, isFolder, warnings, resumes, ...served } = answer
-  return { from: await resolveTransferSource(links, peer, served), name, isFolder, warnings, resumes }
+  greeting?: Uint8Array,
+): Promise<{ from: TransferSource } & Omit<ServeAnswer, keyof ServedTreeAccess | 'opening'>> {
+  const { rpc } = links
+  const fits = (openings.get(rpc) ?? 0) < LIMITS.inlineOpeningsMax
+  const hello = fits && greeting && greeting.length <= LIMITS.inlineOpeningBytesMax ? greeting : undefined
+  const count = (step: number): void => void (hello && openings.set(rpc, (openings.get(rpc) ?? 0) + step))
+  count(1)
+  const { name, isFolder, warnings, resumes, opening, ...served } = await rpc
+    .request(peer, SERVE_FILE_TREE, { ...tree, ...(hello && { hello }) }, SERVE_TIMEOUT_MS)
+    .finally(() => count(-1))
+  const from = await resolveTransferSource(links, peer, served)
+  const reply = hello && opening && { opening: Buffer.from(opening).toString('base64') }
+  return { from: { ...from, ...reply }, name, isFolder, warnings, resumes }
 }
 
 /** Adds the peer's host address and a fallback tunnel port to `served`, ready for a download. @throws CodedError `net.peer_unreachable` */

@@ -285,7 +285,11 @@ export class WorkerFiles implements TaskFiles {
         origin === originOf(record) ? execution : [],
       )
       const tree = { kind: 'sent', task: String(record.taskId), ended } as const
-      const answer = await untilAborted(requestFileTree(this.init, record.submitter, tree), signal)
+      // With checkpoints, the hello depends on the answer, which names the attempt that is resumed.
+      const greeting =
+        checkpoint === undefined && (await client.call('greet', { workspace: id, name, execution: results }))
+      const hello = greeting ? Buffer.from(greeting, 'base64') : undefined
+      const answer = await untilAborted(requestFileTree(this.init, record.submitter, tree, hello), signal)
       const { from, warnings = [], resumes: execution } = answer
       const resumes = execution && checkpoint ? { execution, checkpoint } : undefined
       const isMember = isArrayMember(record)

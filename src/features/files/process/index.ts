@@ -23,4 +23,4 @@ export {
   type TransferSource,
 } from './operations.ts'
 export { KeyedSerialQueue } from './serial-queue.ts'
-export type { GitState } from './transfer/wire.ts'
+export { type GitState, helloForNewTree } from './transfer/wire.ts'

@@ -74,6 +74,8 @@ export class FilesOperationRunner {
     bringPending: (request, running) => this.downloads.bringPending(request, running),
     readReceipt: (request) => readReceipt(this.store.log, request),
     serve: (tree) => this.offer(tree as FileTreeDescriptor),
+    open: ({ id, hello }) => this.server.open(id, Buffer.from(hello, 'base64'))?.toString('base64') ?? null,
+    greet: (request) => Buffer.from(this.copies.greet(request)).toString('base64'),
     stopServing: ({ id }) => this.stopServing(id),
     fill: (request, running) => this.copies.fill(request, running),
     updateKeeperCopy: (request, running) => this.keeperCopies.update(request, running),

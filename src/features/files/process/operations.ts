@@ -68,6 +68,8 @@ const sourceSchema = z.object({
   hosts: z.array(z.string()).min(1),
   /** A local port that tunnels to the same source. It is tried last, because it is slower. */
   tunnelPort: z.int().optional(),
+  /** The reply to a hello that went through the nodes, in base64. */
+  opening: z.string().optional(),
 })
 export type TransferSource = Sent<z.infer<typeof sourceSchema>>
 
@@ -213,6 +215,13 @@ export const FILES_PROCESS_OPERATIONS = {
   serve: {
     request: treeSchema,
     result: servedTreeAccessSchema.extend({ notices: notices.optional() }),
+  },
+  /** Replies to the hello for a served tree. Both are in base64. */
+  open: { request: z.strictObject({ id: z.string(), hello: z.string() }), result: z.string().nullable() },
+  /** Takes a workspace for `fill`. @returns the hello of its transfer. */
+  greet: {
+    request: z.strictObject({ workspace: z.string(), name: z.string(), execution: z.string() }),
+    result: z.string(),
   },
   stopServing: { request: z.strictObject({ id: z.string() }), result: z.null() },
   /** Updates a workspace to match the tree that the submitter serves. Idempotent. */

@@ -11,6 +11,7 @@ import type {
   SyncedWorkspace,
   TransferSource,
 } from '../../../../src/features/files/process/operations.ts'
+import { helloForNewTree } from '../../../../src/features/files/process/transfer/wire.ts'
 import { temporaryFolder } from './support.ts'
 
 export type Worker = 'attic' | 'nas'
@@ -30,6 +31,10 @@ export class Household {
   readonly folder = join(this.root, 'project')
   private readonly works = new Map<Machine, FilesOperationRunner>()
   private tasks = 0
+  /** The bytes of each reply that went through the nodes. */
+  readonly openings: number[] = []
+  /** Receivers get a wrong key, so only what goes through the nodes arrives. */
+  refusesConnections = false
 
   constructor() {
     mkdirSync(this.folder)
@@ -52,10 +57,18 @@ export class Household {
     at: Machine,
     tree: FileTreeDescriptor,
     use: (from: TransferSource) => Promise<Value>,
+    hello = tree.kind === 'held' ? Buffer.from(helloForNewTree()).toString('base64') : undefined,
   ): Promise<Value> {
     const served = await this.call(at, 'serve', tree)
     try {
-      return await use({ ...served, hosts: ['127.0.0.1'] })
+      const opening = (hello && (await this.call(at, 'open', { id: served.id, hello }))) ?? undefined
+      this.openings.push(Buffer.from(opening ?? '', 'base64').length)
+      return await use({
+        ...served,
+        hosts: ['127.0.0.1'],
+        opening,
+        ...(this.refusesConnections && { key: 'x'.repeat(43) }),
+      })
     } finally {
       await this.call(at, 'stopServing', { id: served.id })
     }
@@ -72,8 +85,11 @@ export class Household {
     workspace = 'desk-project',
   ): Promise<Begun> {
     const request = { workspace, name: 'project', execution: task, isMember: partOf !== undefined }
-    const filled = await this.served('desk', { kind: 'sent', task, partOf }, (from) =>
-      this.call(worker, 'fill', { ...request, from }),
+    const filled = await this.served(
+      'desk',
+      { kind: 'sent', task, partOf },
+      (from) => this.call(worker, 'fill', { ...request, from }),
+      await this.call(worker, 'greet', { workspace, name: 'project', execution: task }),
     )
     return { ...filled, task, partOf, worker }
   }

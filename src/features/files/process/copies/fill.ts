@@ -10,12 +10,21 @@ import {
   rmSync,
   type Stats,
 } from 'node:fs'
-import { CodedError, formatFirstFew, formatSize, MiB, type Notice, notice } from '../../../../base/index.ts'
+import {
+  CodedError,
+  formatFirstFew,
+  formatSize,
+  LIMITS,
+  MiB,
+  type Notice,
+  notice,
+} from '../../../../base/index.ts'
 import { replaceFileSync } from '../../../../os/index.ts'
 import {
   ancestorFoldersOf,
   compareFolder,
   type Entry,
+  type FileEntry,
   type FileStamps,
   type FolderChanges,
   folderModeAt,
@@ -41,6 +50,7 @@ import {
 import { setFolderTimes } from '../folder-times.ts'
 import type { SyncedWorkspace, TransferSource } from '../operations.ts'
 import type { MtimeChooser } from '../transfer/file-writer.ts'
+import { Greeting } from '../transfer/opening.ts'
 import { applyChanges } from '../transfer/pull.ts'
 import { type FilesOperationContext, IncomingTreeTransfer } from '../transfer/transfer.ts'
 import type { TransferredTreeRecord } from '../transfer/tree-record.ts'
@@ -76,8 +86,8 @@ interface Filling {
   readonly workspace: Workspace
   readonly record: FolderCopyIndex
   readonly from: TransferSource
-  /** When resuming an attempt: the folder revision from which that attempt started. */
-  readonly revision: string | undefined
+  readonly greeting: Greeting
+  readonly findContent: (entry: FileEntry) => Uint8Array | undefined
   /** Whether the command is an array member. If so, the copy is watched for changes, since more members may reuse it. */
   readonly isMember: boolean
   /** Moves needed files from this worker's stored results back into the copy, so that they need not be uploaded. */
@@ -85,15 +95,31 @@ interface Filling {
   readonly preload: (files: readonly WantedFile[]) => Promise<readonly WantedFile[]>
 }
 
+/**
+ * @param revision when resuming an attempt: the folder revision from which that attempt started.
+ * @param except the change times of the files that the worker remembers.
+ */
+export function greetForCopy(
+  { stateFile }: Workspace,
+  record: FolderCopyIndex,
+  revision: string | undefined,
+  except: number[],
+): Greeting {
+  const { paths } = record.focus() ?? {}
+  const filledMs = statIfExists(stateFile('filled'))?.mtimeMs
+  // Files that were fresh at the last upload are compared once more.
+  const withinMs = filledMs && Date.now() - filledMs + 2 * LIMITS.folderFreshMs
+  const changes = paths && record.hash ? { since: record.hash, paths } : undefined
+  return new Greeting(record.whole, { revision, changes, attach: { withinMs, except } })
+}
+
 export async function syncFolderCopy(
   filling: Filling,
   running: FilesOperationContext,
 ): Promise<SyncedWorkspace> {
-  const { workspace, record, revision } = filling
+  const { workspace, record } = filling
   const { folder, stateFile } = workspace
-  const { paths } = record.focus() ?? {}
-  const wishes = { revision, changes: paths && record.hash ? { since: record.hash, paths } : undefined }
-  using transfer = await IncomingTreeTransfer.open(filling.from, record.whole, running, wishes)
+  using transfer = await IncomingTreeTransfer.open(filling.from, running, filling.greeting)
   const {
     placed,
     deleted,
@@ -118,6 +144,7 @@ export async function syncFolderCopy(
       barrier: record.barrier,
       moveAway: copy.moveAway,
       copiesModes: true,
+      findContent: filling.findContent,
       mtimeOf: mtimesFor(workspace, changes),
       ...(searches && { preload: filling.preload }),
     })

@@ -43,6 +43,7 @@ import type {
 } from '../operations.ts'
 import { buildCheckpointTree } from '../store/checkpoints.ts'
 import { copyTree } from '../transfer/copy.ts'
+import type { Greeting } from '../transfer/opening.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
 import type { FilesOperationContext } from '../transfer/transfer.ts'
 import type { TransferredTreeRecord } from '../transfer/tree-record.ts'
@@ -59,14 +60,15 @@ import {
 import { FolderCopyIndex, type PartialScanScope } from './copy-index.ts'
 import { RunningCopySync } from './copy-sync.ts'
 import { LocalFilePreloader, saveFileForReuse } from './file-preloader.ts'
-import { readKeptPaths, syncFolderCopy, writeKeptPaths } from './fill.ts'
+import { greetForCopy, readKeptPaths, syncFolderCopy, writeKeptPaths } from './fill.ts'
 import { findDamagedResults, HeldResults } from './held-results.ts'
 import { trimLostAppends } from './lost-appends.ts'
+import { RecentResults } from './recent-results.ts'
 import { restoreResultsToCopy } from './restored-results.ts'
 import { LOG_FILE_PATTERN, restoreOtherFiles, restoreRecentCheckpoints } from './resumed-files.ts'
 import { discardInterruptedSetup, recordWhatSetupMade } from './setup-record.ts'
 import type { TaskFileStorage } from './task-file-storage.ts'
-import { type Workspace, Workspaces } from './workspaces.ts'
+import { folderIdOf, type Workspace, Workspaces } from './workspaces.ts'
 
 export class WorkerCopies {
   private readonly root: string
@@ -80,6 +82,9 @@ export class WorkerCopies {
   /** A copy keeps its barrier when its record is dropped, or a late batch would seal a newer record. */
   private readonly barriers = new Map<string, WriteBarrier>()
   private readonly syncs = new WeakMap<FolderCopyIndex, RunningCopySync>()
+  private readonly recent = new RecentResults()
+  /** The executions that have sent their hello through the nodes, and wait for the reply. */
+  private readonly greetings = new Map<string, Greeting>()
 
   /** @param folder the `files` subfolder of the node's data directory. */
   constructor(folder: string, kept: TaskFileStorage) {
@@ -89,19 +94,38 @@ export class WorkerCopies {
     this.kept = kept
   }
 
+  greet({ workspace: id, name, execution }: FilesOpRequest<'greet'>): Uint8Array {
+    const workspace = this.workspaces.take(id, name, execution)
+    const record = this.recordOf(workspace)
+    const greeting = greetForCopy(
+      workspace,
+      record,
+      undefined,
+      this.recent.listChangeTimes(folderIdOf(workspace)),
+    )
+    this.greetings.set(execution, greeting)
+    return greeting.encode()
+  }
+
   async fill(request: WorkspaceSyncRequest, running: FilesOperationContext): Promise<SyncedWorkspace> {
     const { workspace: id, name, execution, from, isMember = false, resumes, syncsLater = false } = request
-    const workspace = this.workspaces.take(id, name, execution)
+    const workspace =
+      (this.greetings.has(execution) && this.workspaces.of(execution)) ||
+      this.workspaces.take(id, name, execution)
     try {
       const record = this.recordOf(workspace)
       const left = resumes && this.held.find(resumes.execution)
+      const greeted = this.greetings.get(execution)
+      const isAnswered = from.opening !== undefined && greeted !== undefined && greeted.old === record.whole
+      this.greetings.delete(execution)
       const filled = await syncFolderCopy(
         {
           workspace,
           record,
-          from,
+          from: isAnswered ? from : { ...from, opening: undefined },
+          greeting: isAnswered ? greeted : greetForCopy(workspace, record, left?.about?.basis, []),
+          findContent: (entry) => this.recent.find(folderIdOf(workspace), entry),
           isMember,
-          revision: left?.about?.basis,
           fetch: (wanted) => this.returnWanted(id, workspace, wanted),
           preload: (files) =>
             this.local.preload(workspace, this.workspaces.ofSameOwner(workspace), files, running),
@@ -214,6 +238,7 @@ export class WorkerCopies {
     if (keptMs !== LIMITS.resultsKeptMs) this.kept.keepUntil(execution, Date.now() + keptMs)
     const hasOnlyTopMode = about?.topMode !== undefined && entries.length + deleted.length === 0
     if (hasOnlyTopMode || entries.length + deleted.length > 0) await this.held.sync(execution, held)
+    if (workspace && !isInterrupted) this.recent.add(folderIdOf(workspace), held)
     if (workspace && isInterrupted) {
       await this.barriers.get(workspace.place)?.sync()
       // Breaks the seal: a write of the command may have reached the disk without the new stamps of its file.
@@ -247,13 +272,18 @@ export class WorkerCopies {
   }
 
   forget(execution: string, isHome: boolean): void {
+    this.greetings.delete(execution)
     this.workspaces.giveBack(execution)
     const place = isHome ? this.held.placeOf(execution) : undefined
     const workspace = this.workspaces.at(place)
     const held = workspace && this.held.find(execution)
     if (workspace !== undefined && held !== undefined) {
       const files = held.entries.filter(isFile)
-      if (this.workspaces.holders(place).length === 0) restoreResultsToCopy(workspace, held.folder, files)
+      // An execution that still waits for its whole list has not looked at the copy yet.
+      const isUntouched = (holder: string): boolean =>
+        this.greetings.has(holder) && this.greetings.get(holder)?.wishes.changes === undefined
+      if (this.workspaces.holders(place).every(isUntouched))
+        restoreResultsToCopy(workspace, held.folder, files)
       else for (const entry of files) if (entry.size >= MiB) saveFileForReuse(workspace, held.folder, entry)
     }
     this.held.forget(execution)

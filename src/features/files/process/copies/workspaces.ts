@@ -92,8 +92,7 @@ export class Workspaces {
   /** The folders of all copies of the same folder, the first one first. */
   listCopies({ place, folder }: Workspace): string[] {
     const places = new Set(listFolderIfExists(this.root))
-    // A place is `OWNER-FOLDER`, and from the second copy on `OWNER-FOLDER-NUMBER`.
-    const all = this.placesOf(decodeURIComponent(place.split('-', 2).join('-')))
+    const all = this.placesOf(folderIdOf({ place }))
     return all.flatMap((one) => (places.has(one) ? join(this.root, one, basename(folder)) : []))
   }
 
@@ -177,6 +176,10 @@ export class Workspaces {
     return readNonEmptyText(this.statePath(place, what))
   }
 }
+
+/** A place is `OWNER-FOLDER`, and from the second copy on `OWNER-FOLDER-NUMBER`. */
+export const folderIdOf = ({ place }: Pick<Workspace, 'place'>): string =>
+  decodeURIComponent(place.split('-', 2).join('-'))
 
 const workspaceAt = (root: string, name: string): Workspace => ({
   place: basename(root),

@@ -2,7 +2,7 @@
 
 import { renameSync } from 'node:fs'
 import { join, relative } from 'node:path'
-import { CodedError } from '../../../../base/index.ts'
+import { CodedError, encode } from '../../../../base/index.ts'
 import {
   decodeManifest,
   type Entry,
@@ -16,6 +16,7 @@ import { listFolderIfExists, requireFolderName, statIfExists } from '../disk.ts'
 import type { FilesOpRequest } from '../operations.ts'
 import { encodeResult } from '../result.ts'
 import { hashedName } from '../transfer/blocks.ts'
+import { Greeting } from '../transfer/opening.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
 import { DownloadStagingArea } from '../transfer/staging.ts'
 import { type FilesOperationContext, IncomingTreeTransfer } from '../transfer/transfer.ts'
@@ -32,7 +33,9 @@ export async function receiveSnapshot(
 ): Promise<{ folder: string }> {
   const { content, log } = store
   const folder = join(store.keptFolder(copy), requireFolderName(name))
-  using transfer = await IncomingTreeTransfer.open(from, undefined, running)
+  const newest = store.newest.find(hashedName(folder))
+  const listed = newest && Buffer.concat([newest.manifest, encode(newest.about?.folderTimes ?? [])])
+  using transfer = await IncomingTreeTransfer.open(from, running, new Greeting(undefined, {}, listed))
   const { placed, about: { submitted, keep, git, newer = [], folderTimes, topMode } = {} } = transfer.told
   if (submitted === undefined) throw malformedTransferError('a snapshot without its place among the others')
   using _held = store.hold(placed.entries)

@@ -1,6 +1,14 @@
 import type { TLSSocket } from 'node:tls'
 import { CodedError, KiB, MiB } from '../../../../base/index.ts'
-import { HEADER_BYTES, type Header, malformedTransferError, readHeader } from './wire.ts'
+import { unpackMessages } from './compression.ts'
+import {
+  HEADER_BYTES,
+  type Header,
+  malformedTransferError,
+  PACK_BYTES,
+  readHeader,
+  TRANSFER_MESSAGE,
+} from './wire.ts'
 
 const CAPACITY = 4 * MiB
 /** Spare buffer space for the data that Node.js still decrypts and delivers after the socket is paused. */
@@ -12,10 +20,19 @@ export class ByteReader {
   private buffer = Buffer.allocUnsafe(KiB)
   private start = 0
   private end = 0
+  /** What is left of a `packed` message. It is read before the buffer. */
+  private unpacked: Buffer = Buffer.alloc(0)
   private socket: TLSSocket | undefined
   private isPaused = false
   private ended: Error | undefined
   private waiting: (PromiseWithResolvers<void> & { readonly bytes: number }) | undefined
+
+  static of(bytes: Uint8Array): ByteReader {
+    const reader = new ByteReader()
+    reader.put(bytes)
+    reader.stop(malformedTransferError('a message ends too early'))
+    return reader
+  }
 
   /** Starts reading from a socket. With `isFed`, the socket's `onread` calls `put` directly, which avoids an allocation per 16 KiB. */
   attach(socket: TLSSocket, isFed: boolean): void {
@@ -35,12 +52,13 @@ export class ByteReader {
   }
 
   get available(): number {
-    return this.end - this.start
+    return this.unpacked.length || this.end - this.start
   }
 
   /** Waits until `bytes` are buffered. @param bytes at most 1 MiB */
   async wait(bytes: number): Promise<void> {
     if (this.available >= bytes) return
+    if (this.unpacked.length > 0) throw malformedTransferError('a compressed message ends too early')
     if (this.ended !== undefined) throw this.ended
     this.buffer.copyWithin(0, this.start, this.end)
     this.end -= this.start
@@ -53,13 +71,24 @@ export class ByteReader {
 
   /** Consumes bytes that are already buffered. */
   take(bytes: number): Buffer {
+    const { unpacked } = this
+    if (unpacked.length > 0) {
+      this.unpacked = unpacked.subarray(bytes)
+      return unpacked.subarray(0, bytes)
+    }
     this.start += bytes
     return this.buffer.subarray(this.start - bytes, this.start)
   }
 
-  async header(): Promise<Header> {
+  /** @param packedBytesMax what a `packed` message may hold here. */
+  async header(packedBytesMax = PACK_BYTES): Promise<Header> {
+    const isPacked = this.unpacked.length > 0
     await this.wait(HEADER_BYTES)
-    return readHeader(this.take(HEADER_BYTES))
+    const header = readHeader(this.take(HEADER_BYTES))
+    if (header.kind !== TRANSFER_MESSAGE.packed || isPacked) return header
+    this.unpacked = unpackMessages(await this.payload(header.length, packedBytesMax), packedBytesMax)
+    if (this.unpacked.length === 0) throw malformedTransferError('a compressed message is empty')
+    return this.header()
   }
 
   /** Reads a whole message into a buffer of its own. */
@@ -89,7 +118,9 @@ export class ByteReader {
   }
 
   private grow(bytes: number): void {
-    const larger = Buffer.allocUnsafe(this.available + bytes + Math.min(CAPACITY, 2 * (this.end + bytes)))
+    const larger = Buffer.allocUnsafe(
+      this.end - this.start + bytes + Math.min(CAPACITY, 2 * (this.end + bytes)),
+    )
     this.buffer.copy(larger, 0, this.start, this.end)
     this.end -= this.start
     this.start = 0

@@ -34,6 +34,7 @@ import type { CopyRequest, CopySummary } from '../operations.ts'
 import { fileEntry, sizeOf, walk } from '../walk.ts'
 import { hashedName } from './blocks.ts'
 import { chooseFileMode } from './file-writer.ts'
+import { Greeting } from './opening.ts'
 import { applyChanges } from './pull.ts'
 import { DownloadStagingArea } from './staging.ts'
 import { type FilesOperationContext, IncomingTreeTransfer, type SourceTreeInfo } from './transfer.ts'
@@ -67,7 +68,7 @@ export async function copyTree(
 ): Promise<{ copied: CopySummary; changed: FileEntry[]; told: SourceTreeInfo }> {
   const { from, to, records, source = '' } = order
   const old = records === undefined ? undefined : TransferredTreeRecord.read(join(records, 'placed'))
-  using transfer = await IncomingTreeTransfer.open(from, old, running)
+  using transfer = await IncomingTreeTransfer.open(from, running, new Greeting(old))
   const { told } = transfer
   if (told.isFile && (told.placed.entries.length !== 1 || told.placed.entries[0]?.kind !== 'file'))
     throw malformedTransferError('a single file is a tree')

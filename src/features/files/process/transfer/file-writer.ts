@@ -8,6 +8,7 @@ import {
   ftruncateSync,
   futimesSync,
   openSync,
+  readFileSync,
   type Stats,
   unlinkSync,
   writeSync,
@@ -28,7 +29,6 @@ export type MtimeChooser = (file: WantedFile, hasChanged: boolean) => number
 
 interface ReceivedFileWriterInit {
   readonly folder: string
-  readonly content: IncomingContent
   readonly mtimeOf: MtimeChooser | undefined
   readonly copiesModes: boolean
   /** Progress callback. Also counts bytes that needed no transfer, such as unchanged blocks. */
@@ -40,25 +40,31 @@ export class ReceivedFileWriter {
   /** The number of bytes that were reused from existing local files (`WantedFile.basis`) instead of being transferred. */
   basisBytes = 0
   private readonly init: ReceivedFileWriterInit
+  /** Whether the last file differs from what was there. */
+  hasChanged = false
   private file: number | undefined
-  private hasChanged = false
 
   constructor(init: ReceivedFileWriterInit) {
     this.init = init
   }
 
   /** Receives and writes one file. @param keepsOld reuse blocks of the existing file. @returns `undefined` if it equals its `basis` and was not written. */
-  async place(wanted: WantedFile, keepsOld: boolean): Promise<Stats | undefined> {
+  async place(
+    wanted: WantedFile,
+    keepsOld: boolean,
+    content: Uint8Array | IncomingContent,
+  ): Promise<Stats | undefined> {
     const { entry, present, basis } = wanted
-    const { content, mtimeOf, copiesModes } = this.init
+    const { mtimeOf, copiesModes } = this.init
     this.hasChanged = !keepsOld || present?.size !== entry.size
     try {
-      const whole = entry.size <= SMALL_BYTES && !keepsOld ? content.takeWhole(entry.size) : undefined
-      if (whole === undefined) await this.receive(wanted, keepsOld)
-      else this.write(this.open(wanted, false), whole, 0)
+      const isSmall = entry.size <= SMALL_BYTES && !keepsOld
+      const from = (isSmall && !(content instanceof Uint8Array) && content.takeWhole(entry.size)) || content
+      if (from instanceof Uint8Array) this.writeWhole(wanted, keepsOld, from)
+      else await this.receive(wanted, keepsOld, from)
       if (basis !== undefined && !this.hasChanged) return undefined
       const file = this.open(wanted, keepsOld)
-      if (whole === undefined) ftruncateSync(file, entry.size)
+      if (keepsOld || !(from instanceof Uint8Array)) ftruncateSync(file, entry.size)
       const nowMs = Date.now()
       // Modification times in the future confuse `make` and other tools.
       const mtimeMs = Math.min(mtimeOf?.(wanted, this.hasChanged) ?? entry.mtimeMs, nowMs)
@@ -75,8 +81,15 @@ export class ReceivedFileWriter {
     }
   }
 
-  private async receive(wanted: WantedFile, keepsOld: boolean): Promise<void> {
-    const { content, onBytes } = this.init
+  private writeWhole(wanted: WantedFile, keepsOld: boolean, bytes: Uint8Array): void {
+    const { folder, onBytes } = this.init
+    this.hasChanged ||= !readFileSync(wanted.basis ?? `${folder}/${wanted.entry.path}`).equals(bytes)
+    if (this.hasChanged) this.write(this.open(wanted, keepsOld), bytes, 0)
+    else onBytes(bytes.length)
+  }
+
+  private async receive(wanted: WantedFile, keepsOld: boolean, content: IncomingContent): Promise<void> {
+    const { onBytes } = this.init
     const { size } = wanted.entry
     for (let position = 0; position < size; ) {
       const part = await content.next(size - position)
@@ -119,7 +132,7 @@ export class ReceivedFileWriter {
     return this.file
   }
 
-  private write(file: number, bytes: Buffer, position: number): void {
+  private write(file: number, bytes: Uint8Array, position: number): void {
     writeAll(file, bytes, position)
     this.init.onBytes(bytes.length)
   }
@@ -134,7 +147,7 @@ export function chooseFileMode(
   return isPrivate ? mode & 0o700 : mode
 }
 
-function writeAll(file: number, bytes: Buffer, position: number): void {
+function writeAll(file: number, bytes: Uint8Array, position: number): void {
   for (let at = 0; at < bytes.length; ) at += writeSync(file, bytes, at, bytes.length - at, position + at)
 }
 

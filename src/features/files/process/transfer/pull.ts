@@ -26,6 +26,7 @@ import type { WriteBarrier } from '../barrier.ts'
 import { makeWritable, removeTree, setOwnMtime, systemErrorCode, wrapWriteErrors } from '../disk.ts'
 import type { TransferSource } from '../operations.ts'
 import { walk } from '../walk.ts'
+import { Greeting } from './opening.ts'
 import type { DownloadStagingArea } from './staging.ts'
 import {
   type FilesOperationContext,
@@ -50,7 +51,7 @@ export async function downloadTree(
   withBasis = (file: WantedFile): WantedFile => file,
 ): Promise<SourceTreeInfo> {
   const old = TransferredTreeRecord.read(record)
-  using transfer = await IncomingTreeTransfer.open(source, old, running)
+  using transfer = await IncomingTreeTransfer.open(source, running, new Greeting(old))
   const { placed } = transfer.told
   const entries = withLocalEntryNames(folder, placed.entries, label)
   const all = compareFolder(entries, walk(folder), (path) => old?.find(path))

@@ -24,7 +24,7 @@ export class HttpFileRelays {
     const signal = AbortSignal.any([running.signal, upload.answered])
     try {
       if (upload.sent < size && !signal.aborted) {
-        using transfer = await IncomingTreeTransfer.open(from, undefined, { ...running, signal })
+        using transfer = await IncomingTreeTransfer.open(from, { ...running, signal })
         await transfer.stream(size, upload.sent, (bytes) => upload.write(bytes))
       }
     } catch (thrown) {

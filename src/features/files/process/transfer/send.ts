@@ -1,11 +1,10 @@
 /** The sending side of a file transfer. */
 
-import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import type { TLSSocket } from 'node:tls'
 import { pipe } from 'it-pipe'
 import { CodedError, decode, encode, KiB, LIMITS, MiB, toCodedError } from '../../../../base/index.ts'
-import { type FileEntry, toLegacyManifest } from '../../core/index.ts'
+import type { FileEntry } from '../../core/index.ts'
 import {
   BLOCK_CHECKSUM_BYTES,
   type BlockChecksummer,
@@ -13,12 +12,16 @@ import {
   createBlockChecksummer,
 } from './blocks.ts'
 import { ByteReader } from './byte-reader.ts'
+import { AdaptiveCompressor } from './compression.ts'
+import { replyToHello, type ToldTree } from './opening.ts'
 import type { ServedTree, TreeSource } from './served-tree.ts'
 import {
   encodeTransferMessage,
   HEADER_BYTES,
+  type Hello,
   helloSchema,
   malformedTransferError,
+  PACK_BYTES,
   requestedFilesSchema,
   TRANSFER_MESSAGE,
   type TransferMessageKind,
@@ -38,36 +41,36 @@ interface Wanted {
   readonly offset: number
 }
 
-/** Serves one pull. Resolves when the receiver has everything, and rejects when the connection breaks. */
-export async function sendTree(source: TreeSource, socket: TLSSocket): Promise<void> {
+/**
+ * Serves one pull. Resolves when the receiver has everything, and rejects when the connection breaks.
+ * @param handshakeMs about one round trip.
+ * @param opened the tree that the receiver was last told of through the nodes.
+ */
+export async function sendTree(
+  source: TreeSource,
+  socket: TLSSocket,
+  handshakeMs: number,
+  opened?: ToldTree,
+): Promise<void> {
   const reader = new ByteReader()
   reader.attach(socket, false)
-  try {
-    const greeting = await readMessage(
-      reader,
-      TRANSFER_MESSAGE.hello,
-      LIMITS.watchedPathsMax * LIMITS.copyPathCharsMax,
-    )
-    const hello = decode(helloSchema, greeting, 'greeting of a transfer')
-    const tree = source(hello)
-    const { hash, deleted, isFile, manifest, about } = tree
-    const key = randomBytes(BLOCK_CHECKSUM_BYTES)
-    const told = {
-      hash,
-      deleted,
-      isFile,
-      key,
-      nowMs: Date.now(),
-      ...(hello.has === hash && !about.isPartial
-        ? {}
-        : { manifest: hello.version < 3 ? toLegacyManifest(manifest) : manifest }),
+  const tell = (hello: Hello): ToldTree => {
+    if (hello.continues !== undefined) {
+      if (opened?.key.equals(hello.continues) !== true) throw new CodedError('net.files_interrupted')
+      return opened
     }
-    socket.write(
-      encodeTransferMessage(TRANSFER_MESSAGE.tree, encode(hello.version === 1 ? told : { ...told, about })),
-    )
+    const { reply, ...told } = replyToHello(source(hello), hello)
+    socket.write(reply)
+    return told
+  }
+  try {
+    const bytesMax = LIMITS.watchedPathsMax * LIMITS.copyPathCharsMax
+    const greeting = await readMessage(reader, TRANSFER_MESSAGE.hello, bytesMax)
+    const hello = decode(helloSchema, greeting, 'greeting of a transfer')
+    const { tree, key } = tell(hello)
     const wanted = readWanted(tree, await readMessage(reader, TRANSFER_MESSAGE.wanted, WANTED_BYTES_MAX))
     await pipe(new Content(tree, wanted, reader, createBlockChecksummer(key, hello.version)), (packs) =>
-      writePacks(packs, socket),
+      writePacks(packs, socket, hello.version >= 4 ? new AdaptiveCompressor(handshakeMs) : undefined),
     )
     socket.end()
   } catch (thrown) {
@@ -114,13 +117,20 @@ function pairs(bytes: Uint8Array): (readonly [number, number])[] {
 }
 
 /** Writes buffers to the socket, sending each one while the next is being filled. */
-async function writePacks(packs: AsyncIterable<Buffer>, socket: TLSSocket): Promise<void> {
+async function writePacks(
+  packs: AsyncIterable<Buffer>,
+  socket: TLSSocket,
+  compressor: AdaptiveCompressor | undefined,
+): Promise<void> {
   const closed = once(socket, 'close').then(() => Promise.reject(new CodedError('net.files_interrupted')))
   closed.catch(() => undefined)
   let written: Promise<void> | undefined
   for await (const pack of packs) {
+    const bytes = (await compressor?.pack(pack)) ?? pack
+    const readyAt = performance.now()
     await Promise.race([written, closed])
-    written = new Promise((resolve) => socket.write(pack, () => resolve()))
+    compressor?.onSent(bytes.length, performance.now() - readyAt)
+    written = new Promise((resolve) => socket.write(bytes, () => resolve()))
   }
   await Promise.race([written, closed])
 }
@@ -160,10 +170,7 @@ class Content implements AsyncIterable<Buffer> {
   }
 
   private small(entry: FileEntry): void {
-    using file = this.tree.open(entry)
-    const content = this.outgoing.space(entry.size)
-    file.read(content, 0)
-    file.check()
+    this.tree.read(entry, this.outgoing.space(entry.size))
     this.outgoing.add(entry.size)
   }
 
@@ -230,8 +237,6 @@ class Content implements AsyncIterable<Buffer> {
 }
 
 const DATA_BYTES = MiB
-/** The size of an output buffer. The extra KiB leaves space for header-only messages when the data area is full. */
-const PACK_BYTES = DATA_BYTES + KiB
 /** Double buffering: one buffer is filled while the other is written to the socket. */
 const PACKS = 2
 

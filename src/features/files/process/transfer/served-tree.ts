@@ -51,6 +51,14 @@ export class ServedTree {
     this.hash = init.hash ?? sha256(this.manifest).toString('hex')
   }
 
+  /** Reads a whole small file. @throws CodedError `files.changed`, `files.unreadable` */
+  read(entry: FileEntry, into: Buffer = Buffer.allocUnsafe(entry.size)): Buffer {
+    using file = this.open(entry)
+    file.read(into, 0)
+    file.check()
+    return into
+  }
+
   /** Opens a file for sending. Call `check` after reading, to verify that the content matched the manifest. */
   open(entry: FileEntry): OpenFile {
     const { folder, locate, isFollowed = false, tolerates, within } = this.init

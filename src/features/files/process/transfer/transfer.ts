@@ -1,40 +1,37 @@
 /** The receiver's end of the connection to a tree that another machine serves. */
 import { lstatSync } from 'node:fs'
-import { CodedError, decode, encode, LIMITS, MiB } from '../../../../base/index.ts'
-import { freeBytesForDownload, type WantedFile } from '../../core/index.ts'
+import { CodedError, encode, LIMITS, MiB } from '../../../../base/index.ts'
+import { type FileEntry, freeBytesForDownload, type WantedFile } from '../../core/index.ts'
 import { readDiskSpace } from '../disk.ts'
 import type { Progress, TransferSource } from '../operations.ts'
-import {
-  type BlockChecksummer,
-  comparableBlocks,
-  createBlockChecksummer,
-  sendBlockChecksums,
-} from './blocks.ts'
+import { comparableBlocks, createBlockChecksummer, sendBlockChecksums } from './blocks.ts'
+import { ByteReader } from './byte-reader.ts'
 import { type MtimeChooser, ReceivedFileWriter } from './file-writer.ts'
-import { IncomingContent, readTransferError } from './incoming-content.ts'
+import { IncomingContent } from './incoming-content.ts'
+import { Greeting } from './opening.ts'
 import { type Channel, dialTransferSource } from './secure-channel.ts'
 import { TransferredTreeRecord } from './tree-record.ts'
 import {
   encodeTransferMessage,
-  type Hello,
   malformedTransferError,
   TRANSFER_MESSAGE,
   TRANSFER_PROTOCOL_VERSION,
+  type TreeMessage,
   type TreeMetadata,
-  treeSchema,
 } from './wire.ts'
 
 const REPORT_MS = 100
 const MEGABYTE = 1_000_000
 const STREAM_PART_BYTES = MiB
+const FEW_FOLDERS = 200
+
+const versionOf = ({ version = 1 }: TransferSource): number => Math.min(version, TRANSFER_PROTOCOL_VERSION)
 
 /** The abort signal and progress callback of an operation in the files process. */
 export interface FilesOperationContext {
   readonly signal: AbortSignal
   readonly report: (progress: Progress) => void
 }
-
-type Report = FilesOperationContext['report']
 
 /** The source's description of its tree. */
 export interface SourceTreeInfo {
@@ -59,6 +56,8 @@ export interface ReceiveOptions {
   readonly copiesModes?: boolean
   /** The target is a user's disk, on which a reserve of free space must remain. */
   readonly leavesReserve?: boolean | undefined
+  /** Finds content that this machine has in memory. */
+  readonly findContent?: (entry: FileEntry) => Uint8Array | undefined
 }
 
 export interface ReceiveSummary {
@@ -71,50 +70,60 @@ export interface ReceiveSummary {
 
 export class IncomingTreeTransfer {
   readonly told: SourceTreeInfo
-  private readonly channel: Channel
-  private readonly tagOf: BlockChecksummer
-  private readonly report: Report
+  private readonly source: TransferSource
+  private readonly running: FilesOperationContext
+  private readonly message: TreeMessage
+  /** Absent as long as everything came through the nodes. */
+  private channel: Channel | undefined
   private readonly progress = { files: 0, filesTotal: 0, bytes: 0, bytesTotal: 0 }
   private reportedMs = 0
 
-  private constructor(channel: Channel, told: SourceTreeInfo, tagOf: BlockChecksummer, report: Report) {
-    this.channel = channel
-    this.told = told
-    this.tagOf = tagOf
-    this.report = report
+  private constructor(
+    source: TransferSource,
+    running: FilesOperationContext,
+    message: TreeMessage,
+    { old }: Greeting,
+  ) {
+    const { hash, manifest, deleted, isFile, about, nowMs } = message
+    const placed = manifest === undefined ? old : TransferredTreeRecord.of(hash, manifest)
+    if (placed?.hash !== hash) throw malformedTransferError('a tree without its manifest')
+    placed.times = (about?.folderTimes?.length ?? 0) > FEW_FOLDERS ? encode(about?.folderTimes) : undefined
+    this.told = { placed, deleted, isFile, about, nowMs }
+    this.source = source
+    this.running = running
+    this.message = message
   }
 
-  /** @param old the record of the last transfer to the same destination. @throws CodedError */
+  /** @param greeting the one that `source.opening` answers, if that is present. @throws CodedError */
   static async open(
     source: TransferSource,
-    old: TransferredTreeRecord | undefined,
-    { report, signal }: FilesOperationContext,
-    wishes: Pick<Hello, 'revision' | 'changes'> = {},
+    running: FilesOperationContext,
+    greeting = new Greeting(),
   ): Promise<IncomingTreeTransfer> {
-    const channel = await dialTransferSource(source, signal)
-    const { reader, socket } = channel
+    const { opening } = source
+    const channel = opening === undefined ? await dialTransferSource(source, running.signal) : undefined
     try {
-      const version = Math.min(source.version ?? 1, TRANSFER_PROTOCOL_VERSION)
-      const hello = encode({ version, has: old?.hash, ...(version >= 3 && wishes) })
-      socket.write(encodeTransferMessage(TRANSFER_MESSAGE.hello, hello))
-      const { kind, length } = await reader.header()
-      if (kind === TRANSFER_MESSAGE.failed) throw await readTransferError(reader, length)
-      if (kind !== TRANSFER_MESSAGE.tree)
-        throw malformedTransferError(`message ${kind} came instead of a tree`)
-      const payload = await reader.payload(length, LIMITS.folderManifestBytesMax)
-      const { hash, manifest, key, ...told } = decode(treeSchema, payload, 'tree')
-      const placed = manifest === undefined ? old : TransferredTreeRecord.of(hash, manifest)
-      if (placed?.hash !== hash) throw malformedTransferError('a tree without its manifest')
-      const tagOf = createBlockChecksummer(key, version)
-      return new IncomingTreeTransfer(channel, { ...told, placed }, tagOf, report)
+      channel?.socket.write(encodeTransferMessage(TRANSFER_MESSAGE.hello, greeting.encode(versionOf(source))))
+      const message = await greeting.readReply(
+        channel?.reader ?? ByteReader.of(Buffer.from(`${opening}`, 'base64')),
+      )
+      return Object.assign(new IncomingTreeTransfer(source, running, message, greeting), { channel })
     } catch (thrown) {
-      socket.destroy()
+      channel?.socket.destroy()
       throw thrown
     }
   }
 
   [Symbol.dispose](): void {
-    this.channel.socket.destroy()
+    this.channel?.socket.destroy()
+  }
+
+  private async connect(): Promise<Channel> {
+    if (this.channel !== undefined) return this.channel
+    this.channel = await dialTransferSource(this.source, this.running.signal)
+    const hello = encode({ version: versionOf(this.source), continues: this.message.key })
+    this.channel.socket.write(encodeTransferMessage(TRANSFER_MESSAGE.hello, hello))
+    return this.channel
   }
 
   /** Whether the sender's file is old enough that any later edit is sure to change its `stat` values. */
@@ -130,35 +139,50 @@ export class IncomingTreeTransfer {
     const asBasis = new Set<WantedFile>()
     if (files.length === 0) return { bytes: 0, basisBytes: 0, asBasis }
     const { folder, placed, mtimeOf, copiesModes = false } = receiving
-    const { reader, socket } = this.channel
-    const partly = files.filter((file) => comparableBlocks(file) > 0 && isUsable(folder, file))
-    const known = new Set(partly)
-    const whole = files.filter((file) => !known.has(file))
+    const attached = new Map(this.message.attached)
+    const comparable = new Set(files.filter((file) => comparableBlocks(file) > 0 && isUsable(folder, file)))
     this.progress.filesTotal = files.length
     this.progress.bytesTotal = files.reduce((sum, { entry }) => sum + entry.size, 0)
-    requireFreeSpace(receiving, whole)
-    socket.write(encodeTransferMessage(TRANSFER_MESSAGE.wanted, encodeWanted(whole, partly)))
-    const content = new IncomingContent(reader)
+    requireFreeSpace(
+      receiving,
+      files.filter((file) => !comparable.has(file)),
+    )
     const placer = new ReceivedFileWriter({
       folder,
-      content,
       mtimeOf,
       copiesModes,
       onBytes: (bytes) => this.count(0, bytes),
     })
-    const place = async (list: readonly WantedFile[], keepsOld: boolean): Promise<void> => {
-      for (const file of list) {
-        const stamps = await placer.place(file, keepsOld)
-        if (stamps === undefined) asBasis.add(file)
-        else placed.set(file.index, stamps, this.isSettled(file))
-        this.count(1, 0)
+    const place = async (file: WantedFile, content: Uint8Array | IncomingContent): Promise<void> => {
+      const stamps = await placer.place(file, comparable.has(file), content)
+      if (stamps === undefined) asBasis.add(file)
+      else placed.set(file.index, stamps, this.isSettled(file))
+      this.count(1, 0)
+    }
+    const [whole, partly]: [WantedFile[], WantedFile[]] = [[], []]
+    let bytes = 0
+    for (const file of files) {
+      const content = attached.get(file.index) ?? receiving.findContent?.(file.entry)
+      if (content?.length !== file.entry.size) (comparable.has(file) ? partly : whole).push(file)
+      else {
+        await place(file, content)
+        if (placer.hasChanged && attached.has(file.index)) bytes += content.length
       }
     }
-    const placing = place(whole, false).then(() => place(partly, true))
-    await Promise.all([placing, sendBlockChecksums(folder, partly, this.tagOf, socket)])
-    await content.end()
-    this.report(this.progress)
-    return { bytes: content.transferred, basisBytes: placer.basisBytes, asBasis }
+    if (whole.length + partly.length > 0) {
+      const { reader, socket } = await this.connect()
+      socket.write(encodeTransferMessage(TRANSFER_MESSAGE.wanted, encodeWanted(whole, partly)))
+      const content = new IncomingContent(reader)
+      const placeAll = async (): Promise<void> => {
+        for (const file of [...whole, ...partly]) await place(file, content)
+      }
+      const tagOf = createBlockChecksummer(this.message.key, versionOf(this.source))
+      await Promise.all([placeAll(), sendBlockChecksums(folder, partly, tagOf, socket)])
+      await content.end()
+      bytes += content.transferred
+    }
+    this.running.report(this.progress)
+    return { bytes, basisBytes: placer.basisBytes, asBasis }
   }
 
   /** Streams the tree's only file to `write`, starting at `offset`. @param write may use the bytes until its promise resolves. */
@@ -167,7 +191,7 @@ export class IncomingTreeTransfer {
     if (!this.told.isFile || entry?.kind !== 'file' || entry.size !== size)
       throw malformedTransferError(`the source has no file of ${size} bytes`)
     Object.assign(this.progress, { filesTotal: 1, bytes: offset, bytesTotal: size })
-    const { reader, socket } = this.channel
+    const { reader, socket } = await this.connect()
     const wanted = encode({ whole: bytesOf([0, 1]), partly: bytesOf([]), offset })
     socket.write(encodeTransferMessage(TRANSFER_MESSAGE.wanted, wanted))
     const content = new IncomingContent(reader)
@@ -187,7 +211,7 @@ export class IncomingTreeTransfer {
     const nowMs = performance.now()
     if (nowMs - this.reportedMs < REPORT_MS) return
     this.reportedMs = nowMs
-    this.report(this.progress)
+    this.running.report(this.progress)
   }
 }
 

@@ -21,12 +21,15 @@ const recordSchema = z.strictObject({
   local: bytesSchema,
   /** One byte per entry: 1 if the source file was old enough that any later change will alter its `stat` values. */
   settled: bytesSchema,
+  /** The encoded times of the tree's folders, if there are many. */
+  times: bytesSchema.optional(),
 })
 
 /** Records the files that a transfer has written, so that the next one can tell what has changed at either end. */
 export class TransferredTreeRecord {
   readonly hash: string
   readonly manifest: Uint8Array
+  times: Uint8Array | undefined
   private readonly local: Float64Array
   private readonly settled: Uint8Array
   private decoded: readonly Entry[] | undefined
@@ -57,10 +60,15 @@ export class TransferredTreeRecord {
   }
 
   static decode(bytes: Uint8Array): TransferredTreeRecord | undefined {
-    const { hash, manifest, local, settled } = decode(recordSchema, bytes, 'record of placed files')
+    const { hash, manifest, local, settled, times } = decode(recordSchema, bytes, 'record of placed files')
     const stamps = new Float64Array(local.slice().buffer)
     if (stamps.length !== settled.length * STAMPS) return undefined
-    return new TransferredTreeRecord(hash, manifest, stamps, settled)
+    return Object.assign(new TransferredTreeRecord(hash, manifest, stamps, settled), { times })
+  }
+
+  /** The long parts of the message that described this tree. */
+  get listed(): Uint8Array {
+    return this.times ? Buffer.concat([this.manifest, this.times]) : this.manifest
   }
 
   get entries(): readonly Entry[] {
@@ -81,9 +89,9 @@ export class TransferredTreeRecord {
   }
 
   encode(): Uint8Array {
-    const { hash, manifest, settled } = this
+    const { hash, manifest, settled, times } = this
     const local = new Uint8Array(this.local.buffer)
-    return encode({ hash, manifest, local, settled })
+    return encode({ hash, manifest, local, settled, ...(times && { times }) })
   }
 
   unset(index: number): void {

@@ -2,13 +2,14 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { type AddressInfo, createServer as createListener, type Server } from 'node:net'
 import { createServer, type TLSSocket } from 'node:tls'
-import { checkLimit, LIMITS } from '../../../../base/index.ts'
+import { checkLimit, decode, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import { isWildcardAddress } from '../../../../base/values/index.ts'
 import type { ServedTreeAccess } from '../operations.ts'
+import { replyToHello, type ToldTree } from './opening.ts'
 import { destroySocketWhenIdle, TRANSFER_TLS_OPTIONS } from './secure-channel.ts'
 import { sendTree } from './send.ts'
 import type { TreeSource } from './served-tree.ts'
-import { TRANSFER_PROTOCOL_VERSION } from './wire.ts'
+import { helloSchema, TRANSFER_PROTOCOL_VERSION } from './wire.ts'
 
 const ID_BYTES = 16
 const KEY_BYTES = 32
@@ -19,6 +20,7 @@ interface Offer {
   readonly tree: TreeSource
   readonly served: ServedTreeAccess
   readonly connections: Set<TLSSocket>
+  opened?: ToldTree
 }
 
 /**
@@ -28,7 +30,7 @@ interface Offer {
 export class TreeServer {
   private readonly offers = new Map<string, Offer>()
   /** The tree whose key each connection used in its TLS handshake. */
-  private readonly asked = new WeakMap<TLSSocket, Offer>()
+  private readonly asked = new WeakMap<TLSSocket, { readonly offer: Offer; readonly atMs: number }>()
   private readonly tls = this.createTls()
   private hosts: readonly string[] = [LOOPBACK]
   private readonly listeners = new Map<string, Server>()
@@ -51,6 +53,18 @@ export class TreeServer {
     const served = { id, port: await this.port, key, version: TRANSFER_PROTOCOL_VERSION }
     this.offers.set(id, { tree, served, connections: new Set() })
     return served
+  }
+
+  /** Replies to a hello that came through the nodes. @returns `undefined` if the reply is too long for that way, or an error. */
+  open(id: string, greeting: Uint8Array): Buffer | undefined {
+    const offer = this.offers.get(id)
+    if (offer === undefined) return undefined
+    return tryOrUndefined(() => {
+      const hello = decode(helloSchema, greeting, 'greeting of a transfer')
+      const { reply, ...told } = replyToHello(offer.tree(hello), hello)
+      offer.opened = told
+      return reply.length <= LIMITS.inlineOpeningBytesMax ? reply : undefined
+    })
   }
 
   /** Stops serving a tree and aborts its running transfers. */
@@ -96,7 +110,7 @@ export class TreeServer {
       pskCallback: (socket, id) => {
         const offer = this.offers.get(id)
         if (offer === undefined) return null
-        this.asked.set(socket, offer)
+        this.asked.set(socket, { offer, atMs: performance.now() })
         return Buffer.from(offer.served.key, 'base64url')
       },
     })
@@ -107,13 +121,13 @@ export class TreeServer {
   }
 
   private connected(socket: TLSSocket): void {
-    const offer = this.asked.get(socket)
+    const { offer, atMs = 0 } = this.asked.get(socket) ?? {}
     socket.on('error', () => undefined)
     if (offer === undefined || !this.offers.has(offer.served.id)) return void socket.destroy()
     offer.connections.add(socket)
     socket.once('close', () => offer.connections.delete(socket))
     destroySocketWhenIdle(socket)
     // Ignore the error here: the receiver reports a failed transfer.
-    sendTree(offer.tree, socket).catch(() => undefined)
+    sendTree(offer.tree, socket, performance.now() - atMs, offer.opened).catch(() => undefined)
   }
 }

@@ -3,7 +3,7 @@
  *
  *   receiver                              source
  *   hello   the tree that it has     ──►
- *                                    ◄──  tree    the manifest, unless the receiver has it
+ *                                    ◄──  tree    the manifest, unless the receiver has it; or `delta` (`opening.ts`)
  *   wanted  files, and which of them ──►
  *           have an older version
  *   tags of the blocks of those,
@@ -13,11 +13,13 @@
  * The content has no names and no sizes, because both sides know them from the manifest. So thousands of small files fit in one message.
  */
 import { z } from 'zod'
-import { bytesSchema, CodedError, LIMITS } from '../../../../base/index.ts'
+import { bytesSchema, CodedError, encode, KiB, LIMITS, MiB } from '../../../../base/index.ts'
 import { BLOCK_CHECKSUM_BYTES } from './blocks.ts'
 
 export const HEADER_BYTES = 8
 const LENGTH_BYTES = 6
+/** The content that a sender collects for one write: 1 MiB, and space for headers. A `packed` message holds no more. */
+export const PACK_BYTES = MiB + KiB
 
 export const TRANSFER_MESSAGE = {
   hello: 1,
@@ -30,6 +32,10 @@ export const TRANSFER_MESSAGE = {
   same: 6,
   end: 7,
   failed: 8,
+  /** Since protocol 4: a zstd frame with whole messages of the other kinds. */
+  packed: 9,
+  /** Since protocol 4: a `tree` message as its difference from the receiver's `chunks`. */
+  delta: 10,
 } as const
 export type TransferMessageKind = (typeof TRANSFER_MESSAGE)[keyof typeof TRANSFER_MESSAGE]
 
@@ -61,20 +67,37 @@ export const malformedTransferError = (reason: string): CodedError =>
 const hash = z.string().regex(/^[0-9a-f]{64}$/)
 
 /** The transfer protocol version. Populi 0.2 speaks 1 and rejects unknown fields, so receivers first get the version from the sender's node. */
-export const TRANSFER_PROTOCOL_VERSION = 3
+export const TRANSFER_PROTOCOL_VERSION = 4
 
 const path = z.string().max(LIMITS.copyPathCharsMax)
 const paths = z.array(path).max(LIMITS.folderEntriesMax)
 
+const chunkChecksumsSchema = z.object({ bits: z.int().min(9).max(24), checksums: bytesSchema })
+export type ChunkChecksums = z.infer<typeof chunkChecksumsSchema>
+
 export const helloSchema = z.strictObject({
-  version: z.literal([1, 2, TRANSFER_PROTOCOL_VERSION]),
+  version: z.literal([1, 2, 3, TRANSFER_PROTOCOL_VERSION]),
   has: hash.optional(),
   /** Since protocol 3: requests this earlier revision of a task's folder instead of the latest. */
   revision: hash.optional(),
   /** Since protocol 3: requests a delta. The receiver's folder matches revision `since`, except at `paths`. */
   changes: z.object({ since: hash, paths }).optional(),
+  /** Since protocol 4, like the rest: the checksums of an older list (`delta.ts`). */
+  chunks: chunkChecksumsSchema.optional(),
+  /** Asks for the content of small files that have changed `withinMs`, `except` those with one of these change times. */
+  attach: z
+    .object({
+      withinMs: z.number().optional(),
+      except: z.array(z.number()).max(LIMITS.attachedFilesMax).optional(),
+    })
+    .optional(),
+  /** The `key` of a tree message that came through the nodes. `wanted` follows at once. */
+  continues: bytesSchema.optional(),
 })
 export type Hello = z.infer<typeof helloSchema>
+
+/** The hello of a receiver that has nothing of a tree, such as a result. */
+export const helloForNewTree = (): Uint8Array => encode({ version: TRANSFER_PROTOCOL_VERSION, attach: {} })
 
 const number = z.number()
 const id = z.string().max(LIMITS.idBytesMax)
@@ -197,7 +220,13 @@ export const treeSchema = z.strictObject({
   isFile: z.boolean(),
   /** The tree's metadata. Sent since protocol version 2. */
   about: treeMetadataSchema.optional(),
+  /** The content of some files, by their index in the manifest. */
+  attached: z
+    .array(z.tuple([z.int().min(0), bytesSchema]))
+    .max(LIMITS.attachedFilesMax)
+    .optional(),
 })
+export type TreeMessage = z.infer<typeof treeSchema>
 
 /** The receiver's request, as uint32 pairs. `whole`: (first index, count) of files to send in full. `partly`: (index, checksummed blocks) for deltas. */
 export const requestedFilesSchema = z.strictObject({

@@ -1,0 +1,119 @@
+/**
+ * The first exchange of a pull: the receiver's hello, and the tree in reply, with the small files that the receiver probably lacks. Both
+ * can travel in the nodes' own request and answer. A small transfer then takes one round trip, and no connection of its own.
+ */
+import { randomBytes } from 'node:crypto'
+import { decode, encode, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
+import { toLegacyManifest } from '../../core/index.ts'
+import { BLOCK_CHECKSUM_BYTES } from './blocks.ts'
+import type { ByteReader } from './byte-reader.ts'
+import { packMessages } from './compression.ts'
+import { DeltaBasis, encodeDelta } from './delta.ts'
+import { readTransferError } from './incoming-content.ts'
+import type { ServedTree } from './served-tree.ts'
+import type { TransferredTreeRecord } from './tree-record.ts'
+import {
+  encodeTransferMessage,
+  type Hello,
+  malformedTransferError,
+  TRANSFER_MESSAGE,
+  TRANSFER_PROTOCOL_VERSION,
+  type TreeMessage,
+  treeSchema,
+} from './wire.ts'
+
+/** What a receiver has and wants. */
+export class Greeting {
+  readonly old: TransferredTreeRecord | undefined
+  readonly wishes: Pick<Hello, 'revision' | 'changes' | 'attach'>
+  private readonly listed: Uint8Array | undefined
+  private basis: DeltaBasis | undefined
+
+  /**
+   * @param old the record of the last transfer to the same destination.
+   * @param listed bytes that the next tree message will mostly repeat.
+   */
+  constructor(old?: TransferredTreeRecord, wishes: Greeting['wishes'] = {}, listed = old?.listed) {
+    this.old = old
+    this.wishes = wishes
+    this.listed = wishes.changes ? undefined : listed
+  }
+
+  encode(version = TRANSFER_PROTOCOL_VERSION): Uint8Array {
+    const { attach, ...wishes } = this.wishes
+    if (version >= 4 && this.listed) this.basis ??= new DeltaBasis(this.listed)
+    return encode({
+      version,
+      has: this.old?.hash,
+      ...(version >= 3 && wishes),
+      ...(version >= 4 && { attach, chunks: this.basis?.checksums }),
+    })
+  }
+
+  /** @throws CodedError of the sender, `wire.malformed` */
+  async readReply(reader: ByteReader): Promise<TreeMessage> {
+    const bytesMax = LIMITS.folderManifestBytesMax
+    const { kind, length } = await reader.header(bytesMax)
+    if (kind === TRANSFER_MESSAGE.failed) throw await readTransferError(reader, length)
+    const basis = kind === TRANSFER_MESSAGE.delta ? this.basis : undefined
+    if (kind !== TRANSFER_MESSAGE.tree && basis === undefined)
+      throw malformedTransferError(`message ${kind} came instead of a tree`)
+    const payload = await reader.payload(length, bytesMax)
+    return decode(treeSchema, basis?.apply(payload, bytesMax) ?? payload, 'tree')
+  }
+}
+
+/** A tree that a receiver was told of, and the key of its block checksums. */
+export interface ToldTree {
+  readonly tree: ServedTree
+  readonly key: Buffer
+}
+
+export function replyToHello(tree: ServedTree, hello: Hello): ToldTree & { readonly reply: Buffer } {
+  const { hash, deleted, isFile, manifest, about } = tree
+  const { version, has, attach, chunks } = hello
+  const key = randomBytes(BLOCK_CHECKSUM_BYTES)
+  const message = encode({
+    hash,
+    deleted,
+    isFile,
+    key,
+    nowMs: Date.now(),
+    ...((has !== hash || about.isPartial) && {
+      manifest: version < 3 ? toLegacyManifest(manifest) : manifest,
+    }),
+    ...(version >= 2 && { about }),
+    ...(attach && { attached: readAttachments(tree, attach) }),
+  })
+  const reply = chunks
+    ? encodeTransferMessage(TRANSFER_MESSAGE.delta, encodeDelta(message, chunks))
+    : encodeTransferMessage(TRANSFER_MESSAGE.tree, message)
+  return { tree, key, reply: version >= 4 ? packMessages(reply) : reply }
+}
+
+/** The newest small files. A wrong guess costs only bytes, or a connection for the rest. */
+function readAttachments(
+  tree: ServedTree,
+  { withinMs = Number.POSITIVE_INFINITY, except = [] }: NonNullable<Hello['attach']>,
+): TreeMessage['attached'] {
+  const [sinceMs, known] = [tree.about.isPartial ? 0 : Date.now() - withinMs, new Set(except)]
+  let left: number = LIMITS.attachedBytesMax
+  const candidates = tree.entries.flatMap((entry, index) =>
+    entry.kind === 'file' &&
+    entry.size <= left &&
+    entry.ctimeMs >= sinceMs &&
+    !entry.isOptional &&
+    !known.has(entry.ctimeMs)
+      ? { entry, index }
+      : [],
+  )
+  return candidates
+    .sort((one, other) => other.entry.ctimeMs - one.entry.ctimeMs)
+    .slice(0, LIMITS.attachedFilesMax)
+    .flatMap(({ entry, index }): [number, Uint8Array][] => {
+      // If the receiver wants a file that cannot be read, it asks for it and gets the error.
+      const content = entry.size <= left ? tryOrUndefined(() => tree.read(entry)) : undefined
+      left -= content?.length ?? 0
+      return content ? [[index, content]] : []
+    })
+}
