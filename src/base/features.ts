@@ -48,6 +48,8 @@ export const PROTOCOL_FEATURES = {
     'As a keeper, the node stores the snapshot of each task, and passes on the results of each one by one.',
   shared_folders: 'The node lets the members of an array use one copy of their folder.',
   max_failures: 'As a keeper, the node stops an array when too many of its members have failed.',
+  core_shares: 'The node hides from an array member that it has reserved a share of a small mesh.',
+  max_args: 'As a keeper, the node gives several lines of `--each` to one member of an array.',
   schedule_rewinds:
     'The replicated log can set a schedule back after a wrong clock has moved it into the future.',
 } as const satisfies Record<string, string>

@@ -12,6 +12,7 @@ import { formatReasonWithCode } from './render/task.ts'
 export interface ArrayOptions {
   readonly array?: ArrayIndices
   readonly each?: string
+  readonly maxArgs?: number
   readonly everywhere?: boolean
   readonly atOnce?: number
   readonly maxFailures?: number
@@ -26,7 +27,7 @@ export async function applyArrayOptions(
   options: ArrayOptions,
   request: RunRequest,
 ): Promise<RunRequest> {
-  const { array, each, everywhere, maxFailures, atOnce = array?.atOnce } = options
+  const { array, each, maxArgs, everywhere, maxFailures, atOnce = array?.atOnce } = options
   const [kind, other] = listGivenOptions({ '--array': array, '--each': each, '--everywhere': everywhere })
   const [needsArray] = listGivenOptions({ '--at-once': atOnce, '--max-failures': maxFailures })
   if (kind === undefined && needsArray !== undefined)
@@ -35,6 +36,8 @@ export async function applyArrayOptions(
       `${atOnce ?? maxFailures}`,
       'the option --array, --each or --everywhere beside it',
     )
+  if (maxArgs !== undefined && each === undefined)
+    throw invalidInput('--max-args', `${maxArgs}`, 'the option --each beside it')
   if (kind === undefined) return request
   refuseConflictingOptions(kind, {
     ...(other && { [other]: true }),
@@ -42,10 +45,10 @@ export async function applyArrayOptions(
   })
   await cli.notices.print(listUnreplacedWord(kind, request.argv))
   if (each !== undefined) {
-    const { preparePerLineCommand, readEachOptionLines } = await import('./each-lines.ts')
-    const argv = preparePerLineCommand(request.argv)
-    const lines = await readEachOptionLines(cli.io, each)
-    return { ...request, argv, array: { indices: [[1, lines.length]], atOnce, maxFailures, lines } }
+    const { groupLines, preparePerLineCommand, readEachOptionLines } = await import('./each-lines.ts')
+    const argv = preparePerLineCommand(request.argv, maxArgs)
+    const lines = groupLines(await readEachOptionLines(cli.io, each), maxArgs)
+    return { ...request, argv, array: { indices: [[1, lines.length]], atOnce, maxFailures, maxArgs, lines } }
   }
   if (array !== undefined) {
     const isOlder = atOnce === undefined && (await isOlderNode(cli, '0.3'))

@@ -8,6 +8,9 @@ import { decodeText } from '../node/text-files/index.ts'
 import type { CliIo } from './io.ts'
 import { absolutePath } from './io.ts'
 
+/** The line is also passed as an environment variable, so 64 bytes are reserved for the variable's name. */
+const LINE_BYTES_MAX = LIMITS.argumentBytesMax - 64
+
 /**
  * Reads the `--each` list, split at newlines or at NULs (`find -print0`). Blank lines are skipped, and the others are not trimmed.
  * @param typed a file, or `-` for standard input.
@@ -30,13 +33,26 @@ export async function readEachOptionLines(io: CliIo, typed: string): Promise<rea
   const lines = linesOf(name, bytes).filter((line) => line.trim() !== '')
   if (lines.length === 0) throw invalid(`a list with at least one line, but ${name} has none`)
   checkLimit(`the number of lines in ${name}`, lines.length, LIMITS.arrayMembersMax)
-  // The line is also passed as an environment variable, so 64 bytes are reserved for the variable's name.
-  const long = lines.find((line) => Buffer.byteLength(line) > LIMITS.argumentBytesMax - 64)
+  const long = lines.find((line) => Buffer.byteLength(line) > LINE_BYTES_MAX)
   if (long !== undefined)
     throw invalid(
       `lines that fit into an argument, but the one that begins with "${long.slice(0, 20)}" has ${Buffer.byteLength(long)} bytes`,
     )
   return lines
+}
+
+/** Joins the lines of each member with NUL. As with xargs, a member gets fewer lines if they would be too long. */
+export function groupLines(lines: readonly string[], maxArgs = 1): readonly string[] {
+  const groups: string[][] = []
+  let bytes = 0
+  for (const line of lines) {
+    const [last, size] = [groups.at(-1), Buffer.byteLength(line) + 1]
+    const fits = last !== undefined && last.length < maxArgs && bytes + size <= LINE_BYTES_MAX
+    if (fits) last.push(line)
+    else groups.push([line])
+    bytes = fits ? bytes + size : size
+  }
+  return groups.map((group) => group.join('\0'))
 }
 
 function linesOf(name: string, bytes: Buffer): readonly string[] {
@@ -72,10 +88,16 @@ const INTERPRETERS: readonly (readonly [program: RegExp, option: RegExp])[] = [
 
 /**
  * Guards `--each` against code injection: rejects placeholders inside an inline script, unless the whole script is `{}`. A shell script
- * gets the line as `$1` instead, and also as `$0`, as with `xargs`.
- * @throws CodedError `task.line_in_script`
+ * gets the line as `$1` instead, and also as `$0`, as with `xargs`. Several lines are `"$@"`.
+ * @throws CodedError `task.line_in_script`, `input.invalid`
  */
-export function preparePerLineCommand(argv: readonly string[]): readonly string[] {
+export function preparePerLineCommand(argv: readonly string[], maxArgs = 1): readonly string[] {
+  const placeholders = argv.filter(hasPlaceholder)
+  const refuseSeveral = (accepts: string): void => {
+    if (maxArgs > 1) throw invalidInput('--max-args', `${maxArgs}`, `1, or ${accepts}`)
+  }
+  if (placeholders.length > 1 || placeholders.some((word) => word !== '{}'))
+    refuseSeveral('a command whose only placeholder is one {} that stands alone')
   for (const [program, option] of INTERPRETERS) {
     const at = argv.findIndex((word) => program.test(basename(word)))
     // Options after a script file or module name belong to that script, not to the interpreter.
@@ -84,10 +106,11 @@ export function preparePerLineCommand(argv: readonly string[]): readonly string[
     const place = at < 0 ? -1 : argv.findIndex((word, later) => later > at && !isOwn(word, later))
     if (place < 0 || !argv.slice(at + 1, place).some((word) => option.test(word))) continue
     const script = argv[place]
+    if (script === '{}') refuseSeveral('lines that are arguments instead of scripts')
     if (script === undefined || script === '{}') continue
     if (hasPlaceholder(script)) throw new CodedError('task.line_in_script', { program: argv[at] ?? '' })
-    if (program === SHELL && place === argv.length - 1 && !argv.some(hasPlaceholder))
-      return [...argv, '{}', '{}']
+    if (program === SHELL && place === argv.length - 1 && placeholders.length === 0)
+      return [...argv, maxArgs > 1 ? `${argv[at]}` : '{}', '{}']
   }
   return argv
 }

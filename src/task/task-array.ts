@@ -63,10 +63,10 @@ export function arrayIndexAt(array: TaskArray, position: number): number {
   return present(array.indices[low], 'a range')[0] + position - (all[low] ?? 0)
 }
 
-/** The display name of a member: its line, its machine, or its number. */
+/** The display name of a member: its first line, its machine, or its number. */
 export function arrayMemberLabelAt(array: TaskArray, position: number): string {
   const index = arrayIndexAt(array, position)
-  return (array.lines ?? array.machines)?.[index - 1] ?? String(index)
+  return (array.lines ?? array.machines)?.[index - 1]?.replace(/\0.*/s, ' …') ?? String(index)
 }
 
 /** The numbers of the members that ended without success, are unfinished, or were never made. */

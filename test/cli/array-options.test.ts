@@ -1,7 +1,9 @@
+import { execFileSync } from 'node:child_process'
 import { expect, it, vi } from 'vitest'
 import { LIMITS } from '../../src/base/index.ts'
 import { expandPlaceholders } from '../../src/base/values/index.ts'
 import { ArrayProgress } from '../../src/cli/array-progress.ts'
+import { withArrayLine } from '../../src/node/submitter/member-task.ts'
 import { FakeControl } from '../node/control/fake-control.ts'
 import { cli } from './support.ts'
 
@@ -9,7 +11,7 @@ async function submitted(words: readonly string[], stdin: readonly string[] | As
   const control = new FakeControl()
   const submit = vi.spyOn(control, 'submit')
   const ended = await cli(['submit', ...words], { control, stdin })
-  return { ...ended, array: submit.mock.lastCall?.[0].array }
+  return { ...ended, array: submit.mock.lastCall?.[0].array, argv: submit.mock.lastCall?.[0].argv }
 }
 
 async function* bytes(...pieces: readonly Uint8Array[]) {
@@ -22,6 +24,9 @@ it.each([
   [['--each', '-', '--', 'x'], ['a'.repeat(LIMITS.argumentBytesMax)], 'lines that fit into an argument'],
   [['--each', '-', '--array', '1-3', '--', 'x'], ['a'], '`--each` does not work together with `--array`'],
   [['--everywhere', '--on', 'attic', '--', 'x'], [], '`--on` does not work together with `--everywhere`'],
+  [['--array', '1-3', '--max-args', '2', '--', 'x'], [], '--each beside it'],
+  [['--each', '-', '--max-args', '2', '--', 'convert', '{}', '{.}.png'], ['a'], 'only placeholder'],
+  [['--each', '-', '--max-args', '2', '--', 'sh', '-c', '{}'], ['a'], 'instead of scripts'],
   [['--each', 'a', '--each', 'b', '--', 'x'], [], 'one list'],
   [['--each', '-', '--', 'python3', '-c', 'print("{/}")'], ['a'], 'POPULI_ARRAY_LINE'],
   [['--each', '-', '--', 'sh', '-c', 'gzip {}'], ['a'], 'POPULI_ARRAY_LINE'],
@@ -97,4 +102,38 @@ it.each([
 ])('D5: `submit %s` has the advice %s', async (line, advice) => {
   const { err } = await submitted(line.split(' '), ['a b'])
   expect(/is passed on as it is.*/.exec(err)?.[0]).toEqual(advice && expect.stringContaining(advice))
+})
+
+it.each([
+  [
+    ['printf', '<%s>'],
+    ['printf', '<%s>'],
+  ],
+  [
+    ['printf', '<%s>', '{}', 'last'],
+    ['sh', '-c', 'printf "<%s>" "$@" last', 'sh'],
+  ],
+  [
+    ['sh', '-c', 'echo $#: "$@"'],
+    ['sh', '-c', 'echo $#: "$@"', 'sh'],
+  ],
+])('--max-args gives %j what xargs gives', async (command, ofXargs) => {
+  const input = 'a b\0two\nlines\0-c\0{}\0e\0'
+  const { array, argv = [] } = await submitted(['--each', '-', '--max-args', '2', '--', ...command], [input])
+  const outputs = array?.lines?.map((line, at) => {
+    const [program = '', ...words] = withArrayLine({ argv, env: {} }, line, at + 1).argv
+    return execFileSync(program, words, { encoding: 'utf8' })
+  })
+  expect(outputs).toHaveLength(3)
+  expect(outputs?.join('')).toBe(
+    execFileSync('xargs', ['-0', '-n2', ...ofXargs], { input, encoding: 'utf8' }),
+  )
+})
+
+it('--max-args gives a member fewer lines if they would be too long', async () => {
+  const { array } = await submitted(
+    ['--each', '-', '--max-args', '1000', '--', 'x'],
+    [`${'a'.repeat(999)}\n`.repeat(200)],
+  )
+  expect(array?.lines?.map((line) => line.split('\0').length)).toEqual([131, 69])
 })

@@ -90,6 +90,7 @@ const TASKS: Record<string, Record<string, Sample>> = {
   list: {
     on: ON,
     each: ['lines', 'first', 'worker.command.env.POPULI_ARRAY_LINE'],
+    'max-args': ['2', 2, 'request.array.maxArgs'],
     'shared-folder': [true, ANY_TEXT, 'worker.command.files.shared'],
     after: ['earlier:any', true, 'request.after.0.anyEnd'],
     'no-same-path': [true, true],

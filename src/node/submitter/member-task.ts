@@ -30,6 +30,7 @@ export function buildArrayMemberTask(
     array.lines?.[index - 1],
     index,
   )
+  const isShare = isFiller === true && demand.resources?.cores !== 1
   const suffix = `[${machine ?? index}]`
   return {
     on,
@@ -52,7 +53,12 @@ export function buildArrayMemberTask(
       unfetched: undefined,
       warnings: undefined,
     },
-    work: { command: { ...command, env: { ...command.env, POPULI_ARRAY_INDEX: String(index) } } },
+    work: {
+      command: {
+        ...command,
+        env: { ...command.env, POPULI_ARRAY_INDEX: String(index), ...(isShare && { POPULI_CORES: '' }) },
+      },
+    },
     name: name.slice(0, Math.max(0, LIMITS.taskNameCharsMax - suffix.length)).toWellFormed() + suffix,
     traceparent: whole.continuesTrace === true ? whole.traceparent : undefined,
     names: { taskId: deriveMemberTaskId(whole.taskId, position) },
@@ -61,15 +67,18 @@ export function buildArrayMemberTask(
   }
 }
 
-/** Substitutes the array member's input line into the command. Without a placeholder, appends it as the last argument, like `xargs`. */
+/** Substitutes the array member's input line, or its lines that are joined by NUL, into the command. Without a placeholder, appends it as the last argument, like `xargs`. */
 export function withArrayLine<Whole extends Pick<Command, 'env'> & { readonly argv: readonly string[] }>(
   command: Whole,
   line: string | undefined,
   index: number,
 ): Whole {
   if (line === undefined) return command
+  const lines = line.split('\0')
   const argv = command.argv.some(hasPlaceholder)
-    ? command.argv.map((word) => expandPlaceholders(word, line, index))
-    : [...command.argv, line]
-  return { ...command, argv, env: { ...command.env, POPULI_ARRAY_LINE: line } }
+    ? command.argv.flatMap((word) =>
+        word === '{}' ? lines : expandPlaceholders(word, lines.join(' '), index),
+      )
+    : [...command.argv, ...lines]
+  return { ...command, argv, env: { ...command.env, POPULI_ARRAY_LINE: lines.join('\n') } }
 }

@@ -55,6 +55,7 @@ export function buildRetryRequest(
       atOnce: array.atOnce,
       maxFailures: array.maxFailures,
       lines: array.lines,
+      ...(array.lines?.[0]?.includes('\0') && { maxArgs: array.lines[0].split('\0').length }),
       machines: array.machines,
     },
     folder: folder && {

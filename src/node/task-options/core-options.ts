@@ -365,6 +365,16 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     since: '0.3',
   },
   {
+    flag: '--max-args <n>',
+    help: 'with --each, give up to this many lines to each command, as xargs does',
+    field: 'array.maxArgs',
+    entries: ['run', 'submit'],
+    kind: integerKind(1, LIMITS.arrayMembersMax),
+    isDerived: true,
+    since: '0.5',
+    needs: 'max_args',
+  },
+  {
     flag: '--everywhere',
     help: 'run the command once on each machine that is on and lends itself',
     field: 'array.machines',

@@ -333,7 +333,9 @@ const arraySchema = z
     /** No further member starts once this many have ended without success. */
     maxFailures: optional(count.min(1)),
     /** The text that replaces `{}` in each array member's command. Array index 1 uses the first entry. */
-    lines: optional(z.array(withoutNul.min(1)).max(LIMITS.arrayMembersMax).readonly()),
+    lines: optional(z.array(z.string().min(1)).max(LIMITS.arrayMembersMax).readonly()),
+    /** With it, each of `lines` has up to this many lines of the user, separated by NUL. */
+    maxArgs: optional(count.min(1)),
     /** The node that runs each array member. Array index 1 uses the first entry. */
     machines: optional(z.array(nodeIdField).max(LIMITS.arrayAtOnceMax).readonly()),
   })
