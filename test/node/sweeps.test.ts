@@ -95,6 +95,31 @@ describe('how many members run at a time', () => {
     expect(mesh.time.now() - from).toBeLessThan(1.15 * 1000)
   })
 
+  it('on a mesh with 2 cores too, and only 4 run at a time when they turn long', async () => {
+    mesh = await twoWorkers(1)
+    const lines = Array.from({ length: 300 }, (_, at) => (at < 200 ? '10' : '2000'))
+    const from = mesh.time.now()
+    const sweep = mesh.sweep('a', 300, 'sleep', undefined, { array: { indices: [[1, 300]], lines } })
+    while (allSpans().length < 200) await mesh.time.run(10)
+    expect(mesh.time.now() - from).toBeLessThan(1.3 * 500)
+    expect(await mesh.scene.finish(sweep)).toMatchObject({ state: 'completed' })
+    expect(
+      Math.max(
+        ...allSpans().map(
+          ({ from }) => allSpans().filter((one) => one.from <= from && from < (one.to ?? 0)).length,
+        ),
+      ),
+    ).toBe(4)
+    expect(allSpans().filter(({ env }) => 'POPULI_CORES' in env)).toEqual([])
+  })
+
+  it('short members on a mesh with 2 cores do not wait for tasks that have reserved both', async () => {
+    mesh = await twoWorkers(1)
+    for (const on of ['b', 'c']) mesh.submit('a', 'forever', { cores: 1 }, { on })
+    await mesh.time.run(1000)
+    expect(await mesh.scene.finish(mesh.sweep('a', 50, 'sleep 10'))).toMatchObject({ state: 'completed' })
+  })
+
   it('members that were offered ahead of a long one go elsewhere', async () => {
     mesh = await SizedMesh.start(['a', 'b', 'c'], { b: { cores: 1 }, c: { cores: 4 } })
     const sweep = mesh.sweep('a', 400, 'sleep 10')

@@ -32,6 +32,8 @@ export const BATCH_LIMITS = {
   membersAheadMsMax: 400,
   /** Array members per core that are offered to a worker in advance. */
   membersAheadMax: 32,
+  /** The same for members with files, which keep their core during transfers. More would wait until their offers are refused. */
+  membersWithFilesAheadMax: 2,
   /** Tasks with reserved cores that one worker runs at a time, besides its other tasks. Further ones wait. */
   workerReservationsMax: 176,
   /** How long an offer waits at its worker for cores or memory. Then it is refused, and the task waits at its submitter. */

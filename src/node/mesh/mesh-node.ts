@@ -531,6 +531,7 @@ export class MeshNode {
       onForgotten: (records) => Promise.all(this.hooks.all('onTasksForgotten').map((tell) => tell(records))),
       place: (record, exclude, short) => this.queue.place(record, exclude, short),
       coresFor: (record) => this.queue.coresFor(record),
+      hasOtherReservations: (array) => this.queue.hasOtherReservations(array),
       withGpuKind: (record) => this.queue.withGpuKind(record),
       onFreed: () => this.queue.changed(),
       runsSchedulesOf: (author) => this.hooks.all('runsSchedulesOf').some((runs) => runs(author)),

@@ -3,7 +3,7 @@
  * created until one has to wait. Like any task, the waiting member shows why it waits, queues at the workers and wakes machines.
  */
 
-import { LIMITS, type NodeId, notice, type TaskId, toCodedError } from '../../base/index.ts'
+import { LIMITS, type NodeId, notice, reservationOf, type TaskId, toCodedError } from '../../base/index.ts'
 import type { SubmitterEvent } from '../../task/index.ts'
 import {
   arrayMemberPosition,
@@ -22,7 +22,7 @@ import { describeTaskState } from './explaining.ts'
 import { buildArrayMemberTask } from './member-task.ts'
 import type { NewTask } from './new-task.ts'
 import type { ArrayReservationMode } from './placing.ts'
-import { chooseArrayReservationMode, SMALL_MESH_ARRAY_CONCURRENCY, withOneCoreReserved } from './placing.ts'
+import { asFiller, chooseArrayReservationMode, SMALL_MESH_ARRAY_CONCURRENCY } from './placing.ts'
 import type { Submission } from './submission.ts'
 import type { SubmitterContext } from './submitter-context.ts'
 
@@ -53,18 +53,20 @@ export class TaskArrayDriver {
     this.self = self
   }
 
-  /** The overbooking factor for short array members (see `PlacementTask.overbooking`). None with a folder: such members hold a core far longer than they run. */
+  /** The overbooking factor for short array members (see `PlacementTask.overbooking`). */
   get overbooking(): number | undefined {
     const { pace, record } = this
     // Members that were offered ahead would start although a limit has been reached.
     const limit = record.array?.atOnce ?? record.array?.maxFailures
-    if (pace === undefined || record.folder !== undefined || limit !== undefined) return undefined
+    if (pace === undefined || limit !== undefined || (record.folder !== undefined && mayTakeTurns(record)))
+      return undefined
     const meanMs = Math.max(
       1,
       pace.meanMs,
       this.context.scheduler.now() - pace.lastEndAt - LIMITS.membersAheadMsMax,
     )
-    const ahead = Math.min(LIMITS.membersAheadMax, Math.floor(LIMITS.membersAheadMsMax / meanMs))
+    const most = record.folder === undefined ? LIMITS.membersAheadMax : LIMITS.membersWithFilesAheadMax
+    const ahead = Math.min(most, Math.floor(LIMITS.membersAheadMsMax / meanMs))
     return ahead === 0 ? undefined : 1 + ahead
   }
 
@@ -108,10 +110,15 @@ export class TaskArrayDriver {
       const { open = [], next = 0, atOnce } = this.record.array ?? {}
       // Choose the reservation kind again after each folder scan, because the mesh may have changed during the scan.
       if (kind === undefined || this.record.folder?.followsChanges === true) kind = this.kindOfNext()
-      if (open.length >= (atOnce ?? (kind === 'few' ? SMALL_MESH_ARRAY_CONCURRENCY : LIMITS.arrayAtOnceMax)))
+      const share = kind === 'few' ? this.shareOfSmallMesh() : undefined
+      const isLimitedByWorkers =
+        kind !== 'few' || (share !== undefined && [...this.members].every(({ task }) => task.record.isFiller))
+      if (
+        open.length >= (atOnce ?? (isLimitedByWorkers ? LIMITS.arrayAtOnceMax : SMALL_MESH_ARRAY_CONCURRENCY))
+      )
         break
       array.handle({ type: 'member-made' })
-      await this.make(next, kind)
+      await this.make(next, kind, share)
     }
     this.isMaking = false
     if (this.record.array?.open.length === 0) array.handle({ type: 'members-checked' })
@@ -119,6 +126,19 @@ export class TaskArrayDriver {
 
   private kindOfNext(): ArrayReservationMode {
     return chooseArrayReservationMode(this.record, this.context.coresFor)
+  }
+
+  /**
+   * On a small mesh, short members divide its cores among as many as may run, so that they too can wait at their worker. Not beside
+   * other reservations, for which they would have to wait, and not in containers, which a share would throttle.
+   */
+  private shareOfSmallMesh(): number | undefined {
+    const { record, context } = this
+    if (this.overbooking === undefined || record.demand.resources?.image !== undefined) return undefined
+    if (context.hasOtherReservations(record.taskId)) return undefined
+    return (
+      context.coresFor({ ...asFiller(record), array: undefined }) / SMALL_MESH_ARRAY_CONCURRENCY || undefined
+    )
   }
 
   /** Whether an array member is held or waits for capacity. Members that wait for a retry or for a specific machine do not count. */
@@ -142,8 +162,8 @@ export class TaskArrayDriver {
   }
 
   /** Resolves when the array member exists or its creation has failed. */
-  private async make(position: number, kind: ArrayReservationMode): Promise<void> {
-    const member = await this.memberAt(position, kind === 'filler')
+  private async make(position: number, kind: ArrayReservationMode, share?: number): Promise<void> {
+    const member = await this.memberAt(position, kind === 'filler' ? 1 : share)
     if (member !== undefined) void this.follow(position, member)
   }
 
@@ -174,10 +194,12 @@ export class TaskArrayDriver {
   }
 
   /** Updates the average duration of array members. Measures from offer to result, since on a busy machine a member holds its core longer than it runs. */
-  private recordDuration({ outcome, history, endedUnixMs }: TaskRecord): void {
+  private recordDuration({ outcome, history, endedUnixMs, folder }: TaskRecord): void {
     const offer = history.findLast(({ state }) => state === 'offered')
     if (outcome?.ranMs === undefined || offer === undefined || endedUnixMs === undefined) return
-    const tookMs = Math.max(outcome.ranMs, (endedUnixMs - offer.atUnixMs) / (this.overbooking ?? 1))
+    // Transfers take longer than a short command, and they are what travelling ahead is for.
+    const heldMs = folder === undefined ? (endedUnixMs - offer.atUnixMs) / (this.overbooking ?? 1) : 0
+    const tookMs = Math.max(outcome.ranMs, heldMs)
     const { meanMs = tookMs } = this.pace ?? {}
     this.pace = {
       meanMs: meanMs + NEWEST_WEIGHT * (tookMs - meanMs),
@@ -186,7 +208,10 @@ export class TaskArrayDriver {
   }
 
   /** @returns the array member, the reason why it cannot be created, or `undefined` when the node stops. */
-  private async memberAt(position: number, isFiller: boolean): Promise<Submission | string | undefined> {
+  private async memberAt(
+    position: number,
+    cores: number | undefined,
+  ): Promise<Submission | string | undefined> {
     const { resultDownloads, scheduler, isStopped } = this.context
     const taskId = deriveMemberTaskId(this.record.taskId, position)
     for (let known = this.tasks.get(taskId); !isStopped(); ) {
@@ -200,7 +225,7 @@ export class TaskArrayDriver {
         if (hasReachedMaxFailures(this.record.array)) return 'too many members have failed'
         known = this.tasks.submitWork(
           buildArrayMemberTask(
-            isFiller ? withOneCoreReserved(this.record) : this.record,
+            cores === undefined ? this.record : asFiller(this.record, cores),
             position,
             git,
             this.self,
@@ -216,6 +241,12 @@ export class TaskArrayDriver {
     return undefined
   }
 }
+
+/** Members that take turns build on each other's results (P12), so they cannot get their files ahead. What they ask for may allow only one at a time. */
+const mayTakeTurns = ({ demand, folder }: TaskRecord): boolean =>
+  folder?.followsChanges === true ||
+  reservationOf(demand.resources ?? {}) !== undefined ||
+  (demand.resources?.gpus ?? 0) > 0
 
 function endOf(
   member: Submission | string,

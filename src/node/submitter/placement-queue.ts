@@ -71,12 +71,12 @@ import { CapacityClaims, CLAIM_AFTER_MS } from './claims.ts'
 import { MissingPrograms } from './missing-programs.ts'
 import { applyOwnPlacements } from './placed-tasks.ts'
 import {
+  asFiller,
   buildPlacementPolicy,
   buildPlacementTask,
   chooseArrayReservationMode,
   excludeFailedNodes,
   type PlacementFields,
-  withOneCoreReserved,
 } from './placing.ts'
 import type { Submitter } from './submitter.ts'
 
@@ -254,6 +254,17 @@ export class PlacementQueue {
     return countEligibleCores(this.taskOf(about), this.members(), this.policy())
   }
 
+  /** Whether anything but the members of `array` reserves cores in the mesh, or some node is too old for shares. */
+  hasOtherReservations(array: TaskId): boolean {
+    return (
+      this.members().some(
+        ({ peer, capacity }) =>
+          capacity?.isContested === true || this.node.features.lacks(peer, 'core_shares'),
+      ) ||
+      this.records().some(({ partOf, demand }) => partOf !== array && demand.resources?.cores !== undefined)
+    )
+  }
+
   /** The current placement plan for a task in any state, and the number of waiting tasks ahead of it. */
   explain(about: PlacementFields & Pick<TaskRecord, 'retries'>): {
     readonly plan: PlacementPlan
@@ -411,7 +422,7 @@ export class PlacementQueue {
     // An array is evaluated with the requirements of its next member.
     const isFiller = chooseArrayReservationMode(about, (member) => this.coresFor(member)) === 'filler'
     const judged = this.init.config.bindsTasks ? about : { ...about, mayBind: false }
-    const task = this.applyFilters(buildPlacementTask(isFiller ? withOneCoreReserved(judged) : judged))
+    const task = this.applyFilters(buildPlacementTask(isFiller ? asFiller(judged) : judged))
     const overbooking = about.partOf && this.node.submitter.overbookingOf(about.partOf)
     return this.missingPrograms.apply(about, {
       ...task,

@@ -126,13 +126,12 @@ export function chooseArrayReservationMode(
   const hasOwnGpus = (resources.gpus ?? 0) > 0 && resources.share_gpu !== true
   if (array === undefined || array.atOnce !== undefined || resources.cores !== undefined || hasOwnGpus)
     return 'asked'
-  return coresFor({ ...withOneCoreReserved(whole), array: undefined }) < SMALL_MESH_ARRAY_CONCURRENCY
-    ? 'few'
-    : 'filler'
+  return coresFor({ ...asFiller(whole), array: undefined }) < SMALL_MESH_ARRAY_CONCURRENCY ? 'few' : 'filler'
 }
 
-export const withOneCoreReserved = <About extends PlacementFields>(whole: About): About => ({
+/** A member that reserves cores only because its array has asked for none. */
+export const asFiller = <About extends PlacementFields>(whole: About, cores = 1): About => ({
   ...whole,
   isFiller: true,
-  demand: { ...whole.demand, resources: { ...whole.demand.resources, cores: 1 } },
+  demand: { ...whole.demand, resources: { ...whole.demand.resources, cores } },
 })

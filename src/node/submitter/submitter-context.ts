@@ -110,6 +110,7 @@ export interface SubmitterContext {
   ) => SubmitterEvent
   /** Counts the cores, busy or not, of all machines that are eligible to run the task. */
   readonly coresFor: (about: PlacementFields) => number
+  readonly hasOtherReservations: (array: TaskId) => boolean
   readonly isRemoteOff: () => boolean
   /** Whether the peer's version supports passing standard input to commands. */
   readonly takesInput: (peer: PeerId) => boolean

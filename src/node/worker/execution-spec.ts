@@ -55,14 +55,17 @@ export function buildCommandSpec(
 ): ExecutionSpec {
   const traceparent = buildAttemptTraceparent(record)
   const { resources = {} } = record
-  const { cores } = resources
+  // An empty value marks the share of a short array member, which must see no difference to a member without a reservation.
+  const { POPULI_CORES: told, ...env } = command.env
+  const isShare = told === ''
+  const cores = isShare ? undefined : resources.cores
   return {
     executionId: executionIdOf(record),
     argv: command.argv,
     cwd: command.cwd,
     startsAtHome: command.at_home === true,
     env: {
-      ...command.env,
+      ...(isShare ? env : command.env),
       ...given,
       POPULI_TASK_ID: String(record.taskId),
       ...(cores !== undefined && { POPULI_CORES: String(cores) }),

@@ -26,9 +26,11 @@ import { resultsIdOf, taskIdFromResultsId } from './results-id.ts'
 
 const POLL_MS = 250
 
+type Filter = (other: TaskRecord) => boolean
+
 interface TaskInputsInit {
   readonly client: FilesClient
-  readonly submitter: Pick<Submitter, 'all' | 'get' | 'find'>
+  readonly submitter: Pick<Submitter, 'all' | 'get' | 'find' | 'overbookingOf'>
   readonly transport: Transport
   readonly scheduler: Scheduler
   readonly clock: Clock
@@ -48,8 +50,15 @@ export class TaskInputs {
     const { client, submitter, lacksSharing, keeperFiles } = this.init
     const { record } = submitter.find(task).task
     const { partOf, work, folder, attempt, earlier, starts } = record
-    await Promise.all(ended.map((execution) => this.untilReported(execution)))
-    const lacking = [...(await this.awaitResults(record)), ...(await keeperFiles.catchUp(folder?.path ?? ''))]
+    // A member that was offered in advance overlaps the others of its array, and does not wait for their results.
+    const isAhead =
+      partOf !== undefined && record.isFiller === true && submitter.overbookingOf(partOf) !== undefined
+    const isAwaited = (other: TaskRecord): boolean => !isAhead || other.partOf !== partOf
+    await Promise.all(ended.map((execution) => this.untilReported(execution, isAwaited)))
+    const lacking = [
+      ...(await this.awaitResults(record, isAwaited)),
+      ...(await keeperFiles.catchUp(folder?.path ?? '')),
+    ]
     const before = listTasksOfRanges(folder?.after)
       .flatMap((id) => submitter.get(id)?.task.record ?? [])
       .map((one) => buildTaskView(one))
@@ -101,7 +110,7 @@ export class TaskInputs {
     return { ...served, warnings, ...(resumes && { resumes: resultsIdOf(record, last) }) }
   }
 
-  private async untilReported(execution: string): Promise<void> {
+  private async untilReported(execution: string, isAwaited: Filter): Promise<void> {
     const { submitter, scheduler } = this.init
     const other = submitter.get(taskIdFromResultsId(execution))
     const isRunning = ({ state, attempt, ...names }: TaskRecord): boolean =>
@@ -109,18 +118,24 @@ export class TaskInputs {
       attempt !== undefined &&
       resultsIdOf(names, attempt) === execution
     const untilMs = scheduler.now() + LIMITS.memberResultsAwaitedMsMax
-    while (other !== undefined && isRunning(other.task.record) && scheduler.now() < untilMs)
+    while (
+      other !== undefined &&
+      isAwaited(other.task.record) &&
+      isRunning(other.task.record) &&
+      scheduler.now() < untilMs
+    )
       await Promise.race([other.nextChange(), sleep(scheduler, POLL_MS)])
   }
 
   /** Waits for the results of the tasks that have ended, except from disconnected machines. @returns the earlier submissions whose results are still missing. */
-  private async awaitResults(record: TaskRecord): Promise<readonly string[]> {
+  private async awaitResults(record: TaskRecord, isAwaited: Filter): Promise<readonly string[]> {
     const { submitter, transport, scheduler, clock } = this.init
     const submitted = (one: TaskRecord): number =>
       ((one.partOf && submitter.get(one.partOf)?.task.record) ?? one).createdUnixMs
     const isMissing = ({ task: { record: one }, resultDownload }: Submission): boolean =>
       (one.folder?.home?.state !== 'home' || one.earlier !== undefined) &&
       one.folder?.path === record.folder?.path &&
+      isAwaited(one) &&
       (resultDownload.isExpected ||
         resultDownload.sharedAttempts.length > 0 ||
         (one.state === 'completed' && one.folder?.home?.state === 'kept'))

@@ -113,7 +113,25 @@ async function listEditableFiles(command: Command, { copy, copies, searchPath }:
   const names = await listNames(copy)
   if (copies.length === 1 && !names.some((name) => PROJECT_TOOLS.dependencyFiles.test(name))) return []
   const own = names.filter((name) => name.includes('env')).map((name) => join(copy, name))
-  const prefixes = [...own, ...(searchPath === undefined ? [] : await listEnvironments(command, searchPath))]
+  const ofMachine = searchPath === undefined ? [] : listEditableFilesOfMachine(command, searchPath)
+  return (await Promise.all([listEditableFilesIn(own), ofMachine])).flat()
+}
+
+const SEARCH_REUSED_MS = 2000
+let lastSearch: { readonly key: string; readonly atMs: number; readonly found: Promise<string[]> } | undefined
+
+/** The search takes a hundred calls, so short members of an array share it. Any other command may have installed something. */
+function listEditableFilesOfMachine(command: Command, searchPath: string): Promise<string[]> {
+  const [named, atMs] = [listNamedEnvironments(command, searchPath), performance.now()]
+  const key = command.env['POPULI_ARRAY_INDEX'] && named.join('\0')
+  if (key !== undefined && lastSearch?.key === key && atMs - lastSearch.atMs < SEARCH_REUSED_MS)
+    return lastSearch.found
+  const found = listEnvironmentsInHome().then((inHome) => listEditableFilesIn([...named, ...inHome]))
+  lastSearch = key === undefined ? undefined : { key, atMs, found }
+  return found
+}
+
+async function listEditableFilesIn(prefixes: readonly string[]): Promise<string[]> {
   const inside = async (folders: readonly string[], pattern: RegExp, below = ''): Promise<string[]> => {
     const found = folders.map(async (folder) =>
       (await listNames(folder)).filter((name) => pattern.test(name)).map((name) => join(folder, name, below)),
@@ -124,16 +142,20 @@ async function listEditableFiles(command: Command, { copy, copies, searchPath }:
   return inside(await inside(libraries, /^python\d/, 'site-packages'), PROJECT_TOOLS.editableFiles)
 }
 
-async function listEnvironments(command: Command, searchPath: string): Promise<string[]> {
+function listNamedEnvironments(command: Command, searchPath: string): string[] {
   const home = homedir()
   const words = listWords(`${commandText(command)} ${searchPath}`)
-  const named = words
+  return words
     .map((word) => word.replace(/^(~|\$HOME)\//, `${home}/`).replace(/\/bin(\/[^/]*)?$/, '/bin'))
     .flatMap((path) => (path.startsWith('/') && basename(path) === 'bin' ? dirname(path) : []))
+}
+
+async function listEnvironmentsInHome(): Promise<string[]> {
+  const home = homedir()
   const ofConda = (await readSmallFile(join(home, PROJECT_TOOLS.condaEnvironmentList))).split('\n')
   const inHome: string[] = []
   for await (const path of glob(PROJECT_TOOLS.environments, { cwd: home })) inHome.push(path)
-  return [...named, ...[...ofConda, ...inHome].filter(Boolean).map((path) => resolve(home, path))]
+  return [...ofConda, ...inHome].filter(Boolean).map((path) => resolve(home, path))
 }
 
 const listNames = (folder: string): Promise<string[]> => readdir(folder).catch(() => [])
