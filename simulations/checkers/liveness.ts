@@ -6,8 +6,11 @@
 import type { PeerId, TaskId } from '../../src/base/index.ts'
 import type { LeaseCall, Observation, Observed } from '../observation.ts'
 import type { AppliedLeases } from './applied-leases.ts'
-import type { Checker, Sink } from './checker.ts'
+import { type Checker, REMEMBERED_ENTRIES_MAX, RecentMap, type Sink } from './checker.ts'
 import type { Commitments } from './commitments.ts'
+
+/** The leader also appends by itself, as when it changes the voters. A run can end before the others have heard of that. */
+const IN_TRANSIT_MS = 250
 
 export class Liveness implements Checker {
   readonly name = 'liveness'
@@ -19,6 +22,7 @@ export class Liveness implements Checker {
   private readonly executions = new Map<string, Observed<'execution-started'>>()
   private readonly tasks = new Map<TaskId, PeerId>()
   private readonly applied = new Map<PeerId, number>()
+  private readonly firstAppliedMs = new RecentMap<number, number>(REMEMBERED_ENTRIES_MAX)
   /** Nothing has to succeed there. */
   private readonly stolen = new Set<PeerId>()
   private healedMs: number | undefined
@@ -66,6 +70,8 @@ export class Liveness implements Checker {
         return
       case 'entry-applied':
         this.applied.set(observation.node, observation.entry.index)
+        if (this.firstAppliedMs.get(observation.entry.index) === undefined)
+          this.firstAppliedMs.set(observation.entry.index, observation.atMs)
         return
       default:
         return
@@ -114,7 +120,8 @@ export class Liveness implements Checker {
     for (const [task, node] of this.tasks) this.report(`task ${task} has no final result`, atMs, node)
     const last = this.commitments.lastIndexOf(newest)
     for (const [node, index] of owned)
-      if (index < last) this.report(`has applied ${index} of ${last} committed entries`, atMs, node)
+      if (index < last && atMs - (this.firstAppliedMs.get(index + 1) ?? 0) > IN_TRANSIT_MS)
+        this.report(`has applied ${index} of ${last} committed entries`, atMs, node)
   }
 
   private report(message: string, atMs: number, node?: PeerId): void {

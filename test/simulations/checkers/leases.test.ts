@@ -226,6 +226,18 @@ describe('liveness', () => {
     expect(told.judged()).toEqual(['liveness: no grant succeeded within 5000 ms of the heal'])
   })
 
+  test('nothing when an entry was committed at the last moment', () => {
+    const told = healed()
+      .grants(10, bob)
+      .releases(10, bob)
+      .elects(ada, 2, [ada, bob])
+      .writes(ada, [entry(2, 2)])
+      .writes(bob, [entry(2, 2)], hard(2, ada))
+      .commits(ada, 2)
+      .applies(ada, entry(2, 2))
+    expect(told.after(1).tell(phase('end')).judged()).toEqual([])
+  })
+
   test('everything that is left is found: an operation, an execution, a lease, a task, an entry that was not applied', () => {
     const told = healed()
       .grants(10, bob)
@@ -238,7 +250,7 @@ describe('liveness', () => {
       .applies(ada, entry(2, 2))
       .applies(bob, entry(2, 2))
     told.asks(cyd, { kind: 'view', key: key() })
-    expect(told.tell(phase('end')).judged()).toEqual([
+    expect(told.after(1000).tell(phase('end')).judged()).toEqual([
       'liveness: operation at-cyd 2 (view k) was never answered',
       'liveness: x1 for k still runs',
       'liveness: lease 10 of k is still held by bob',
