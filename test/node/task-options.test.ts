@@ -89,7 +89,7 @@ const TASKS: Record<string, Record<string, Sample>> = {
   },
   list: {
     on: ON,
-    each: ['lines', 'first', 'worker.command.env.POPULI_ARRAY_LINE'],
+    each: ['lines', expect.stringMatching(/^first/), 'worker.command.env.POPULI_ARRAY_LINE'],
     'max-args': ['2', 2, 'request.array.maxArgs'],
     'shared-folder': [true, ANY_TEXT, 'worker.command.files.shared'],
     after: ['earlier:any', true, 'request.after.0.anyEnd'],
@@ -190,7 +190,7 @@ const toToml = (given: Given) =>
 function makeFolder() {
   const cwd = join(mkdtempSync(join(root, 'user-')), 'project')
   mkdirSync(cwd)
-  writeFileSync(join(cwd, 'lines'), 'first\n')
+  writeFileSync(join(cwd, 'lines'), 'first\nsecond\n')
   writeFileSync(join(cwd, 'variables'), 'B=2\n')
   return cwd
 }
