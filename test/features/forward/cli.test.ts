@@ -77,3 +77,17 @@ it('asks for the same port again when its node was restarted, but not when it ne
   }
   expect((await cli(['forward', 'attic', '80'], { control })).code).toBe(5)
 })
+
+it('opens several ports, also in the form of ssh', async () => {
+  const asked: unknown[] = []
+  const control = new FakeControl()
+  control.onForward = async ({ port, localPort }, report) => {
+    asked.push([localPort, port])
+    await report(ENDED)
+  }
+  expect((await cli(['forward', '4711', '8080:localhost:80', '6006'], { control })).code).toBe(0)
+  expect(asked).toEqual([
+    [8080, 80],
+    [undefined, 6006],
+  ])
+})

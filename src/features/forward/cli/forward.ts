@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { type NodeId, type TaskId, toCodedError, unreachable } from '../../../base/index.ts'
+import { invalidInput, type NodeId, type TaskId, toCodedError, unreachable } from '../../../base/index.ts'
 import {
   integerKind,
   parseValueOrThrow,
@@ -21,11 +21,11 @@ const AWAY: ReadonlySet<string> = new Set(['node.not_running', 'node.stopping', 
 const portKind = (min: number): ValueKind<number> =>
   integerKind(min, PORT_MAX, `a port from ${min} to ${PORT_MAX}`)
 
-/** Parses the port argument: `8888`, or `8080:8888` to use a different local port. */
+/** Parses the port argument: `8888`, or `8080:8888` to use a different local port, or `8080:localhost:8888` as in ssh. */
 const portsKind: ValueKind<Pick<ForwardRequest, 'port' | 'localPort'>> = wordKind(
-  'the port of the other machine, such as 8888, or with another port here, such as 8080:8888',
+  'the port of the other machine, such as 8888, or with another port here, such as 8080:8888; `populi ssh -L` reaches further hosts',
   (text) => {
-    const words = text.split(':')
+    const words = text.replace(/:(localhost|127\.0\.0\.1|\[::1\]):/, ':').split(':')
     const port = portKind(1).read(words.pop() ?? '')
     const localPort = words.length === 0 ? undefined : portKind(0).read(words.pop() ?? '')
     if (port instanceof Refused) return port
@@ -42,22 +42,27 @@ export function addForward(cli: Cli, program: Command): void {
       'Opens the port on localhost until you press Ctrl-C. Connections to it lead to the same port on localhost of the other machine, over the encrypted connections of the mesh. With the id of a task, they lead to the machine that runs it, until the task ends. The other machine must lend itself (`populi lend on`). Programs there can be restarted meanwhile. Every user and every web page of this machine can use the port; with --socket, only your account can.',
     examples: [
       'populi forward attic 8888',
-      'populi forward attic 8080:8888',
+      'populi forward attic 8080:8888 6006',
       'populi forward 4711 8888',
       'populi forward attic 5432 --socket ./postgres.sock',
     ],
-    run: async ({ socket }, [to = '', ports = '']) => {
-      const { port, localPort } = parseValueOrThrow(portsKind, 'port', ports)
+    run: async ({ socket }, [to = '', ...words]) => {
+      const ports = words.map((word) => parseValueOrThrow(portsKind, 'port', word))
+      if (socket !== undefined && ports.length > 1)
+        throw invalidInput('--socket', socket, 'one port beside it')
       const path = socket === undefined ? undefined : absolutePath(cli.io, socket)
       // The port opens even if waking fails, because somebody may still switch the machine on.
       await wakeNamedMachines(cli, [to]).catch((thrown: unknown) =>
         say(cli, printable(toCodedError(thrown).message), 'yellow'),
       )
-      await keepOpen(cli, { to, port, localPort, socket: path })
+      await Promise.all(ports.map((one) => keepOpen(cli, { to, ...one, socket: path })))
     },
   })
     .argument('<machine>', 'name of the machine, or id of a task')
-    .argument('<port>', 'port of the other machine; 8080:8888 opens port 8080 here, and 0:8888 any free port')
+    .argument(
+      '<ports...>',
+      'ports of the other machine; 8080:8888 opens port 8080 here, and 0:8888 any free port',
+    )
     .option('--socket <path>', 'open a unix socket for your account instead of a port')
 }
 
