@@ -49,6 +49,7 @@ export const PROTOCOL_FEATURES = {
   shared_folders: 'The node lets the members of an array use one copy of their folder.',
   max_failures: 'As a keeper, the node stops an array when too many of its members have failed.',
   core_shares: 'The node hides from an array member that it has reserved a share of a small mesh.',
+  idle_terminals: 'The node ends a terminal whose window was closed only if nothing was started in it.',
   max_args: 'As a keeper, the node gives several lines of `--each` to one member of an array.',
   schedule_rewinds:
     'The replicated log can set a schedule back after a wrong clock has moved it into the future.',

@@ -23,7 +23,7 @@ export interface CliIo {
   commandLine(): Buffer | undefined
   readonly stdin: AsyncIterable<Uint8Array>
   readonly terminal: LocalTerminal
-  /** Opens standard input for forwarding to a remote command. A terminal is forwarded only if `isTyped` (`--interactive`) is set. */
+  /** Opens standard input for forwarding to a remote command. In scripts and background jobs, a terminal needs `isTyped` (`--interactive`). */
   passedInput(isTyped: boolean): Promise<ForwardedStdin | undefined>
   /** Whether piped or redirected data is waiting on standard input. The data is not consumed. */
   hasUnreadInput(): Promise<boolean>
@@ -35,6 +35,8 @@ export interface CliIo {
   hasBattery(): boolean
   /** @returns whether a browser seems to have opened the link. */
   openInBrowser(link: string): Promise<boolean>
+  /** Replaces this process with the program at `path`, which so gets its signals and gives its exit code. */
+  exec(path: string, args: readonly string[]): void
   /** Wall clock, milliseconds since 1970. */
   now(): number
   /** Resolves when `ms` have passed. */
@@ -87,6 +89,7 @@ export function createProcessIo(): ProcessIo {
     interfaces: ownInterfaces,
     hasBattery,
     openInBrowser: async (link) => (await import('./browser.ts')).openInBrowser(link),
+    exec: (path, args) => process.execve?.(path, [basename(path), ...args]),
     stdout: createStreamSink(process.stdout, 'standard output'),
     stderr: createStreamSink(process.stderr, 'standard error'),
     now: () => Date.now(),

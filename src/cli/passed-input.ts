@@ -14,6 +14,8 @@ export interface ForwardedStdin {
   readonly pieces: AsyncIterable<Uint8Array>
   /** Called with the total number of bytes that the remote command has read. Consumes local input up to that point. */
   read(bytes: number): void
+  /** The keyboard, which is passed on in case the command asks something. Its loss is not worth a message. */
+  readonly isUnasked?: true
 }
 
 /** The whole input as a stream, for a terminal and for input that cannot be peeked at. */

@@ -9,6 +9,7 @@ import type { RawModeTerminal } from './home-terminal.ts'
 import { type ForwardedStdin, forwardStdinAsStream } from './passed-input.ts'
 import { listFileNotices } from './render/file-notices.ts'
 import { formatTaskEndClause } from './render/task.ts'
+import { withoutTerminalQueries } from './terminal-queries.ts'
 import { type EscapeAction, interceptEscapeKeys, KeystrokeBuffer } from './typed-keys.ts'
 
 type Asked = Omit<RunRequest, 'cwd' | 'timeoutMs'> & Partial<Pick<RunRequest, 'cwd' | 'timeoutMs'>>
@@ -35,7 +36,11 @@ export async function runWithRemoteTerminal(cli: Cli, asked: Asked, quiet = fals
   const size = { ...terminal.size, streams: [...terminal.streams] }
   const request = { cwd: undefined, timeoutMs: undefined, ...asked, env, input: true, terminal: size }
   void window.escaped.then(async (how) => {
-    if (how === 'leave-open' && session.task !== undefined) await cli.client.leave(session.task)
+    const { task } = session
+    if (task !== undefined && how === 'leave-open') await cli.client.leave(task)
+    // The cancel returns only when the worker answers, which may be why the user gives up.
+    else if (task !== undefined)
+      await Promise.race([cli.client.cancel(task).catch(() => undefined), cli.io.pause(RETRY_MS)])
     session.leaveNow()
   })
   try {
@@ -80,12 +85,13 @@ async function show(cli: Cli, task: TaskId, window: Window, shownBytes?: number)
   }
   for (;;) {
     try {
+      from ??= await replay(cli, task, left.signal)
       const { columns, rows } = io.terminal.size
       // Resize twice to make full-screen programs redraw.
       await client.window(task, { columns, rows: Math.max(1, rows - 1) })
       await client.window(task, { columns, rows })
       if (window.keys !== undefined) client.keys(task, window.keys).catch(() => undefined)
-      const tail = from === undefined ? { bytes: SHOWN_BYTES } : { from }
+      const tail = from === undefined ? { bytes: 0 } : { from }
       await client.logs(task, { follow: true, tail }, print, left.signal)
       const result = await client.wait(task, left.signal)
       window.close(result.exitCode === undefined)
@@ -103,6 +109,19 @@ async function show(cli: Cli, task: TaskId, window: Window, shownBytes?: number)
       await io.pause(RETRY_MS)
     }
   }
+}
+
+/** Shows the end of the earlier output. @returns the position after it, which an older node does not tell. */
+async function replay(cli: Cli, task: TaskId, signal: AbortSignal): Promise<number | undefined> {
+  const events: LogEvent[] = []
+  const request = { follow: false, tail: { bytes: SHOWN_BYTES }, tellsPosition: true }
+  await cli.client.logs(task, request, async (event) => void events.push(event), signal)
+  const chunks = events.flatMap((event) => (event.type === 'output' ? [event.chunk] : []))
+  await cli.pass({ type: 'output', stream: 'stdout', chunk: withoutTerminalQueries(Buffer.concat(chunks)) })
+  const start = events[0]?.type === 'missing' ? events[0].position : undefined
+  return start === undefined
+    ? undefined
+    : events.reduce((at, one) => at + (one.type === 'output' ? one.chunk.length : one.bytes), start)
 }
 
 async function tellOpen(cli: Cli, task: TaskId): Promise<number> {

@@ -23,6 +23,8 @@ export interface ExecutionSpec {
   /** The standard input. Without one, the command reads from `/dev/null`. */
   readonly input?: InputSource | undefined
   readonly terminal?: PseudoTerminalOptions | undefined
+  /** The execution lasts until the processes that the command leaves behind have ended too. */
+  readonly lingers?: true
   /** CPU and memory limits. They require a cgroup; if none can be created, the command does not start. */
   readonly limits?: CommandLimits | undefined
   /** Fallback environment variables. The task, the settings and the node's environment all override them. */

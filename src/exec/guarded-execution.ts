@@ -14,6 +14,7 @@
  * extended. TERM follows when the command has ended, or after `execInterruptMsMax` (ADR 0073).
  */
 
+import { uptime } from 'node:os'
 import { setTimeout as pause } from 'node:timers/promises'
 import { type BootMs, bootMs, type Clock, LIMITS } from '../base/index.ts'
 import {
@@ -46,6 +47,8 @@ import {
 export const POLL_MS = 50
 
 const SAVING_POLL_MS = 10
+/** The unit of `startTicks`, which count from the boot. */
+const TICKS_PER_SECOND = 100
 /** How long before SIGKILL the engine is asked to stop the containers that the command started. */
 const ENGINE_LEAD_MS = 750
 
@@ -90,6 +93,7 @@ export class GuardedExecution {
   private termUnixMs: number | undefined
   private hasEndedUnforced = false
   private killing = false
+  private firstKeyTicks: number | undefined
   private left: readonly LeftoverProcess[] = []
 
   constructor(
@@ -126,7 +130,8 @@ export class GuardedExecution {
     this.resolveTerminated = resolve
     this.exited = exited.then((exit) => {
       this.exit = exit
-      this.onExit()
+      if (command.lingers) void this.linger().then(() => this.onExit())
+      else this.onExit()
     })
     send({ kind: 'started', executionId, ...identity })
   }
@@ -161,18 +166,32 @@ export class GuardedExecution {
 
   /** @param bytes `undefined` when the input has ended. */
   takeInput(bytes: Uint8Array | undefined): void {
+    if (this.terminal !== undefined) this.onKey()
     if (bytes === undefined) this.inputPump?.end()
     else this.inputPump?.write(bytes)
   }
 
   /** Like any terminal, drops keystrokes when the input buffer is full. */
   type(keys: Uint8Array): void {
+    this.onKey()
     const typed = this.terminal?.keys
     if (typed?.writableNeedDrain === false) typed.write(keys)
   }
 
   resize(size: WindowSize): void {
     this.terminal?.resize(size)
+  }
+
+  private onKey(): void {
+    this.firstKeyTicks ??= Math.floor(uptime() * TICKS_PER_SECOND) - 1
+  }
+
+  /** What a shell's profile has started, or a sandbox around it, is older than the first keystroke. */
+  async endIfIdle(graceMs: number): Promise<void> {
+    const { firstKeyTicks = Number.POSITIVE_INFINITY, leader } = this
+    const { found } = await this.search.scan()
+    if (found.every(({ pid, startTicks }) => pid === leader.pid || startTicks < firstKeyTicks))
+      this.end(graceMs)
   }
 
   end(graceMs: number): void {
@@ -291,6 +310,17 @@ export class GuardedExecution {
 
   private endInterrupted(): void {
     if (this.cause === undefined && this.interruption !== undefined) this.end(this.interruption.graceMs)
+  }
+
+  /** Waits for all processes that the command has left. The execution counts as running, so its deadline can be extended. */
+  private async linger(): Promise<void> {
+    const isRunning = (): boolean => this.cause === undefined && this.interruption === undefined
+    while (isRunning()) {
+      const { found } = await this.search.scan()
+      if (found.length === 0) return
+      do await pause(POLL_MS)
+      while (isRunning() && found.some(isAlive))
+    }
   }
 
   private onExit(): void {

@@ -57,7 +57,7 @@ interface GuardianClientInit {
   readonly commandDefaults?: CommandDefaults
   /** The default `PATH` for commands. */
   readonly searchPath?: { readonly current: string } | undefined
-  /** Added to the node's nice value for commands. Commands with a terminal are exempt, so that they stay responsive. */
+  /** Added to the node's nice value for commands. Terminals and connections are exempt, so that they stay responsive. */
   readonly nice?: number
   /** The path of the cgroup that systemd delegated to the node, if any. */
   readonly delegated?: string | undefined
@@ -254,7 +254,7 @@ export class GuardianClient implements SurvivingCommandControl {
    */
   run(spec: ExecutionSpec, reader: OutputReader): Execution {
     const { commandDefaults, searchPath, nice = 0 } = this.init
-    const isLowered = nice > 0 && spec.terminal === undefined
+    const isLowered = nice > 0 && spec.terminal === undefined && !spec.lingers
     const lowered = isLowered
       ? { ...spec, nice: Math.min(NICE_MAX, Math.max(0, getPriority()) + nice) }
       : spec

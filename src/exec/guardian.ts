@@ -89,6 +89,8 @@ export class Guardian {
         return this.guardNode(command.killAt, command.label)
       case 'end':
         return this.executions.get(command.executionId)?.end(command.graceMs)
+      case 'end-if-idle':
+        return void this.executions.get(command.executionId)?.endIfIdle(command.graceMs)
       case 'interrupt':
         return this.executions.get(command.executionId)?.interrupt(command.graceMs)
       case 'acknowledge':

@@ -69,6 +69,7 @@ const runSchema = executionMessage('run', {
   /** The command's stdin is a pipe that `input` messages write to, and the guardian reports how much was read. */
   input: z.literal(true).optional(),
   terminal: windowSchema.extend({ streams: z.array(z.enum(['stdin', 'stdout', 'stderr'])) }).optional(),
+  lingers: z.literal(true).optional(),
   nice: z.int().optional(),
   oomScoreAdj: z.int().optional(),
   client: z
@@ -100,6 +101,8 @@ export const commandSchema = z.discriminatedUnion('kind', [
   executionMessage('keys', { bytes: bytesSchema }),
   /** Resizes the command's terminal. */
   executionMessage('window', windowSchema.shape),
+  /** Like `end`, unless a process runs that was started after the first keystroke. */
+  executionMessage('end-if-idle', { graceMs: z.number() }),
   /** Sets the time at which the guardian kills the node, replacing any earlier setting. Omitting `killAt` cancels it. */
   z.strictObject({
     kind: z.literal('guard-node'),

@@ -18,6 +18,8 @@ const RETRY_MS = 20
 export interface WindowSize {
   readonly columns: number
   readonly rows: number
+  /** The user has closed the window. */
+  readonly isClosed?: true | undefined
 }
 
 /** Connects the listed streams of the command to a new pseudo-terminal. Its other streams are unaffected. */

@@ -126,6 +126,7 @@ export class TrackedExecution implements ExecutionWithInput {
         oomScoreAdj: init.spec.oomScoreAdj,
         ...(input && { input: true as const }),
         ...(terminal && { terminal: { ...terminal, streams: [...terminal.streams] } }),
+        ...(init.spec.lingers && { lingers: true as const }),
         ...(limits && { limits }),
         ...(nice !== undefined && { nice }),
         ...(isIsolated && { isIsolated }),
@@ -154,7 +155,12 @@ export class TrackedExecution implements ExecutionWithInput {
     this.init.spec.input?.opened({
       give: (bytes) => this.init.send({ kind: 'input', executionId, ...(bytes && { bytes }) }),
       type: (bytes) => this.init.send({ kind: 'keys', executionId, bytes }),
-      resize: ({ columns, rows }) => this.init.send({ kind: 'window', executionId, columns, rows }),
+      resize: ({ columns, rows, isClosed }) => {
+        if (!isClosed) this.init.send({ kind: 'window', executionId, columns, rows })
+        // The guardian of a resumed command may be too old for this message.
+        else if (!this.init.spec.isResumed)
+          this.init.send({ kind: 'end-if-idle', executionId, graceMs: this.init.stopGraceMs })
+      },
     })
   }
 

@@ -214,6 +214,8 @@ export const nodeRecordSchema = z
     amd_gpu_free_mib: list(z.number().int().nonnegative(), LIMITS.gpuDevicesMax),
     /** Free space on the node for files uploaded with tasks. It is measured and rounded, so that it seldom changes. */
     files_room_bytes: count,
+    /** The account under which commands run. */
+    account: z.string().max(LIMITS.idBytesMax).nullish(),
     /** The disk of the node's data directory is full. */
     disk_full: flag,
     /** Why the node cannot enforce resource limits; empty when it can. Missing means that its version does not support limits. */

@@ -139,6 +139,7 @@ export {
   type GroupRankInfo,
   hasTerminal,
   isGroupRankWork,
+  isInteractive,
   isInteractiveOrNested,
   type PlaceholderTerms,
   readGroupRankInfo,

@@ -134,6 +134,8 @@ const keys = z.object({ type: z.literal('remote_task_keys'), ...attempt, keys: b
 const terminalSize = z.object({
   type: z.literal('remote_task_window'),
   ...attempt,
+  /** The window was closed, and has no size. The task ends unless something runs that was started in it. */
+  is_closed: z.literal(true).optional(),
   columns: z.number().int().min(0).max(LIMITS.terminalSideMax),
   rows: z.number().int().min(0).max(LIMITS.terminalSideMax),
 })

@@ -81,6 +81,8 @@ const commandSchema = z.object({
   group: membershipSchema.optional(),
   /** The submitter sends standard input. Without it, and on older workers, the command reads from `/dev/null`. */
   input: z.literal(true).optional(),
+  /** Its standard input and output are a connection, and what it starts in the background keeps the task running. Older workers kill that. */
+  connection: z.literal(true).optional(),
   /** The command gets a terminal of this size. Older workers are never asked for one. */
   terminal: z
     .object({
@@ -120,9 +122,13 @@ export function commandOf(work: Work): Command | undefined {
 
 export const hasTerminal = (work: Work): boolean => commandOf(work)?.terminal !== undefined
 
+/** Whether a user can start new work in the task at any time. */
+export const isInteractive = (work: Work): boolean =>
+  hasTerminal(work) || commandOf(work)?.connection === true
+
 /** Whether the command has a terminal or runs inside another task. It is then tied to a live user or attempt, and is never restarted. */
 export const isInteractiveOrNested = (work: Work): boolean =>
-  hasTerminal(work) || commandOf(work)?.inside !== undefined
+  isInteractive(work) || commandOf(work)?.inside !== undefined
 
 export const uploadedFolderOf = (work: Work): UploadedFolder | undefined => commandOf(work)?.files
 

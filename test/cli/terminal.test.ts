@@ -117,10 +117,22 @@ test('attach: the window shows the end of the log, passes keys, and returns the 
   const { state, terminal } = window(['stdin', 'stdout', 'stderr'])
   const control = new FakeControl()
   control.onWait = async (id) => ({ ...DONE, taskId: id, exitCode: 4, state: 'failed' })
+  const ASKS_POSITION = '\x1b[6n'
+  control.onLogs = async ({ follow }, report) => {
+    if (!follow) await report({ type: 'missing', bytes: 0, position: 100 })
+    await report({
+      type: 'output',
+      stream: 'stdout',
+      chunk: Buffer.from(`${follow ? 'new' : 'old'}${ASKS_POSITION}`),
+    })
+  }
   const passedInput = { pieces: pieces('x'), read: () => undefined }
   const { code, out } = await cli(['attach', DONE.taskId], { control, terminal, passedInput })
-  expect([code, out, state.restored]).toEqual([4, 'step 1\n', false])
-  expect(control.logRequests).toMatchObject([{ follow: true, tail: { bytes: 8192 } }])
+  expect([code, out, state.restored]).toEqual([4, `oldnew${ASKS_POSITION}`, false])
+  expect(control.logRequests).toMatchObject([
+    { tail: { bytes: 8192 } },
+    { follow: true, tail: { from: 107 } },
+  ])
   expect(control.windows).toEqual([
     { columns: 91, rows: 32 },
     { columns: 91, rows: 33 },

@@ -70,9 +70,7 @@ describe.skipIf(!isInstalled('tmux'))('2 machines, a shell from desk on attic', 
     await window.shows(/^23$/m)
   }
 
-  test('the process of the window is killed: nothing is left there', async () => {
-    await window.enter(FULL_SCREEN)
-    await window.shows('full')
+  test('the process of the window is killed: nothing is left of an idle shell', async () => {
     process.kill(Number(await readFile(join(mesh.folder, 'pid'), 'utf8')), 'SIGKILL')
     await nothingIsLeft()
   })

@@ -7,6 +7,7 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
+import { z } from 'zod'
 import { TestMesh } from './support/mesh.ts'
 import { IN_ORDER, isInstalled, TestWindow } from './support/window.ts'
 
@@ -178,6 +179,67 @@ describe.skipIf(!isInstalled('tmux'))('2 machines: the screen is the same here a
     await both(/line 19$/)
     for (const window of [here, there]) await window.press(':qa', 'Enter')
     await both(PROMPT)
+  })
+
+  const openShells = async () =>
+    (await mesh.get('desk').json(z.array(z.looseObject({ taskId: z.string() })), ['attach'])).map(
+      ({ taskId }) => taskId,
+    )
+  const SHELL = '$POPULI run -t --on attic -- env PS1="$ " bash --norc --noprofile'
+
+  test('a closed window ends an idle shell, and leaves one with tmux for attach', async () => {
+    await here.enter(`clear; ${SHELL}`)
+    await here.shows(/^\$$/m)
+    await here.enter('echo $((6 * 7))')
+    await here.shows(/^42\n\$$/m)
+    await here.end()
+    await expect.poll(openShells).toEqual([])
+    await there.enter(`clear; ${SHELL}`)
+    await there.shows(/^\$$/m)
+    await there.enter(`TMUX= tmux -S ${folder}/inner -f /dev/null new 'echo training; cat'`)
+    await there.shows(/^training$/m)
+    await there.end()
+    here = await TestWindow.open(mesh.folder, 'again', mesh.get('desk').dataDir)
+    await here.enter(`$POPULI attach ${await openShells()}`)
+    await here.shows(/^training$/m)
+    await here.enter('still there')
+    await here.shows(/^still there\nstill there$/m)
+    await here.press('Enter', '~', '.')
+    await expect.poll(openShells).toEqual([])
+  })
+
+  test('attach does not let the terminal answer the old questions of vim', async () => {
+    await there.enter(`clear; ${SHELL}`)
+    await there.shows(/^\$$/m)
+    await there.enter(
+      `TERM=xterm vim -u NONE -N -n ${folder}/text; printf '\\033[6n'; read -rsd R; echo left$?`,
+    )
+    await there.shows(/^line 29$/m)
+    await there.press(':q', 'Enter')
+    await there.shows(/^left0$/m)
+    await there.press('Enter', '~', 'd')
+    await there.shows(PROMPT)
+    await there.enter(`clear; $POPULI attach ${await openShells()}`)
+    await there.shows(/^left0$/m)
+    await there.enter('echo clean$?')
+    await there.shows(/^\$ echo clean\$\?\nclean0$/m)
+    await there.enter('exit')
+    await expect.poll(openShells).toEqual([])
+  })
+
+  test('what is typed reaches a command without -t, but not one in a script or in the background', async () => {
+    const ask = `$POPULI run --on attic -- sh -c 'echo name?; read a; echo "got <$a>"'`
+    await writeFile(join(folder, 'ask'), `${ask}\necho end\n`)
+    await there.enter(`clear; ${ask}`)
+    await there.shows(/^name\?$/m)
+    await there.enter('Ada')
+    await there.shows(/^got <Ada>\nhome>$/m)
+    for (const line of ['sh ask', `${ask} & wait`]) {
+      await there.enter('clear')
+      await there.shows(/^home>$/)
+      await there.enter(line)
+      await there.shows(/^got <>$[\s\S]*^home>$/m)
+    }
   })
 
   /** Both screens show this, and everything else on them is equal. */

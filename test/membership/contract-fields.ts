@@ -131,6 +131,7 @@ export const ADDITIVE_FIELDS: readonly string[] = [
   'functions',
   'path_names',
   'files_room_bytes',
+  'account',
   'disk_full',
   'limit_obstacles',
   'no_commands',

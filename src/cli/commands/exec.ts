@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import { CodedError } from '../../base/index.ts'
+import type { RunRequest } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { checkNodeSupportsRequest } from '../older-node.ts'
 import { throwIfGroupTask } from '../render/task.ts'
@@ -25,15 +26,7 @@ export function addExecCommand(cli: Cli, program: Command): void {
       await checkNodeSupportsRequest(cli, variables)
       // Commander keeps `--` in the arguments when a positional argument precedes it.
       const argv = words[0] === '--' ? words.slice(1) : words
-      const task = await cli.client.task(await cli.task(id))
-      if (task.array && task.waits)
-        throw new CodedError('task.is_array', { taskId: task.taskId, progress: task.waits })
-      if (task.state !== 'running')
-        throw new CodedError('task.not_running', { taskId: task.taskId, state: task.state })
-      throwIfGroupTask(task)
-      // An older node does not report the execution id, so derive it from the task id and the lease id.
-      const inside = task.execution ?? `${task.taskId}-${task.leaseId ?? 'local'}`
-      const request = { argv, ...variables, on: task.node, inside }
+      const request = { argv, ...variables, ...(await locateRunningTask(cli, id)) }
       if (tty === true) {
         cli.exitCode = await runWithRemoteTerminal(cli, request)
         return
@@ -47,4 +40,16 @@ export function addExecCommand(cli: Cli, program: Command): void {
     .option('-t, --tty', 'give the command a terminal')
     .passThroughOptions()
   addTaskFlags(cli, command, 'exec')
+}
+
+/** Where a command must go to run inside a task. @throws CodedError `task.not_running`, `task.is_array` */
+export async function locateRunningTask(cli: Cli, typed: string): Promise<Pick<RunRequest, 'on' | 'inside'>> {
+  const task = await cli.client.task(await cli.task(typed))
+  if (task.array && task.waits)
+    throw new CodedError('task.is_array', { taskId: task.taskId, progress: task.waits })
+  if (task.state !== 'running')
+    throw new CodedError('task.not_running', { taskId: task.taskId, state: task.state })
+  throwIfGroupTask(task)
+  // An older node does not report the execution id, so derive it from the task id and the lease id.
+  return { on: task.node, inside: task.execution ?? `${task.taskId}-${task.leaseId ?? 'local'}` }
 }

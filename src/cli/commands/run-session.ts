@@ -136,6 +136,8 @@ export class RunSession {
     this.interruptedBy = signal
     // The terminal has printed `^C` on the current line.
     if (signal === 'SIGINT') this.cli.isLineOpen = true
+    // The node leaves a terminal open if something runs in it.
+    if (signal === 'SIGHUP' && this.options.terminal !== undefined) return this.leave.abort()
     if (!isFirst || task === undefined) {
       if (task !== undefined)
         this.remark(
@@ -209,6 +211,7 @@ export class RunSession {
         // With a terminal, the result is printed later, after the local terminal has been restored.
         return this.options.terminal === undefined ? this.tellResult() : undefined
       case 'input-unused':
+        if (this.options.input?.isUnasked) return
         return this.cli.notices.print(
           notice('task.input_unused', {
             reader: 'the command gets',
@@ -231,7 +234,7 @@ export class RunSession {
     terminal?.onResized((size) => void client.window(task, size).catch(() => undefined))
   }
 
-  /** Disconnects from an unresponsive command. The node then cancels it. */
+  /** Disconnects from a command that does not answer, or is to stay open. */
   leaveNow(): void {
     this.interruptedBy = 'SIGHUP'
     this.leave.abort()
@@ -251,6 +254,7 @@ export class RunSession {
       const isOldNode = error.code === 'wire.unknown_type'
       // No error is shown for a terminal, because forwarding of keys resumes when the node is back.
       if (this.options.terminal !== undefined && !isOldNode) return
+      if (this.options.input?.isUnasked) return
       const why = isOldNode ? 'the running node has an older version: start it again' : error.message
       const hint =
         this.request?.folder !== undefined

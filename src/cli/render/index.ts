@@ -26,6 +26,7 @@ export {
   formatReasonSentence,
   formatReasonWithCode,
   formatTaskAdvice,
+  formatTaskEndClause,
   formatTaskOutcome,
   formatUnreachableWorker,
   stateColour,

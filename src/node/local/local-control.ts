@@ -90,7 +90,7 @@ import {
 } from './views.ts'
 import { listNodeWarnings } from './warnings.ts'
 
-/** Cancels a task when its client disconnects. A task with a terminal or files survives after `leaveOpen` or while this node restarts. */
+/** Cancels a task when its client disconnects. A task with a terminal, a connection or files survives after `leaveOpen` or while this node restarts. */
 class TaskReaders {
   private readonly leftOpen = new Set<TaskId>()
 
@@ -488,7 +488,7 @@ export class CoreControlHandlers implements CoreHandlers {
     const submission = await this.admit(request, async (accepted, sent) => {
       if (sent !== undefined) await report({ type: 'folder', ...sent })
       // A task with uploaded files is detached, so that it survives when the submitting laptop sleeps.
-      const attached = request.terminal === undefined && sent === undefined
+      const attached = request.terminal === undefined && !request.isConnection && sent === undefined
       const { submitter } = this.init.node
       const created = submitter.submit({ ...accepted, attached }, (event) =>
         report(event.type === 'result' && submitter.isStopping ? { ...event, isNodeStopping: true } : event),

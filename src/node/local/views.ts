@@ -151,6 +151,7 @@ export function buildNodeView(
     remoteExecute: record?.remote_execute === true,
     ...(record?.no_commands && { runsNoCommands: true }),
     ...(record?.laptop && { isLaptop: true }),
+    ...(record?.account && { account: record.account }),
     runningTasks: self ? mesh.runningHere : isThere ? (record?.running_tasks ?? 0) : 0,
     cores: record?.capabilities.cpu_cores ?? undefined,
     freeMemoryBytes: (isThere ? record?.memory_free_bytes : undefined) ?? undefined,

@@ -542,6 +542,7 @@ export class MeshNode {
       rollCall: this.rollCall,
       isRemoteOff: () => !config.remote.remoteExecute,
       takesInput: (peer) => !this.features.lacks(peer, 'command_input'),
+      endsIdleTerminals: (peer) => !this.features.lacks(peer, 'idle_terminals'),
     })
   }
 

@@ -33,6 +33,7 @@ import {
   hasTerminal,
   isFinal,
   isGroupRankWork,
+  isInteractive,
   type OrderedEffect,
   parseTraceId,
   readAttemptName,
@@ -122,7 +123,7 @@ export class Submission {
       context,
       record: () => task.record,
       // A terminal task gets the maximum lease TTL, so it survives almost an hour without a leader, for instance while the only voter sleeps.
-      ttlMs: hasTerminal(task.record.work) ? LIMITS.leaseTtlMsMax : context.leaseTtlMs,
+      ttlMs: isInteractive(task.record.work) ? LIMITS.leaseTtlMsMax : context.leaseTtlMs,
       logger: this.logger,
       tell: (event) => this.handle(event),
     })
@@ -281,7 +282,9 @@ export class Submission {
   }
 
   private sendTerminalMessage(
-    message: { type: 'remote_task_keys'; keys: Uint8Array } | ({ type: 'remote_task_window' } & WindowSize),
+    message:
+      | { type: 'remote_task_keys'; keys: Uint8Array }
+      | ({ type: 'remote_task_window'; is_closed?: true } & WindowSize),
   ): void {
     const { idempotencyKey, attempt } = this.task.record
     if (attempt === undefined || this.isEnded) return
@@ -320,7 +323,11 @@ export class Submission {
   /** Cancels the task because its reader has disconnected. An interrupted command keeps its grace period to save its work. */
   abandon(): void {
     this.leave()
-    if (this.task.record.isInterrupted !== true) this.cancel()
+    const { work, state, attempt, isInterrupted } = this.task.record
+    // Only the worker knows whether something runs in a terminal.
+    if (hasTerminal(work) && state === 'running' && attempt && this.context.endsIdleTerminals(attempt.peer))
+      this.sendTerminalMessage({ type: 'remote_task_window', columns: 0, rows: 0, is_closed: true })
+    else if (isInterrupted !== true) this.cancel()
   }
 
   /** Called when a lease of this task ends. A lease request that was waiting for that is retried at once. */
@@ -519,7 +526,9 @@ export class Submission {
 
   private passOn({ stream, chunk }: TaskOutputChunk, acknowledge: () => void): void {
     const read = chunk.length === 0 ? this.reader.settled : this.reader.say({ type: 'output', stream, chunk })
-    this.output.take({ stream, chunk }, read, acknowledge)
+    // The log gets nothing of a connection, which is encrypted and may carry a whole backup.
+    const isLogged = stream === 'stderr' || commandOf(this.task.record.work)?.connection !== true
+    this.output.take({ stream, chunk: isLogged ? chunk : new Uint8Array() }, read, acknowledge)
   }
 
   private takeLate({ of, message }: Extract<OrderedEffect, { type: 'late-output' }>): void {

@@ -114,6 +114,7 @@ export interface SubmitterContext {
   readonly isRemoteOff: () => boolean
   /** Whether the peer's version supports passing standard input to commands. */
   readonly takesInput: (peer: PeerId) => boolean
+  readonly endsIdleTerminals: (peer: PeerId) => boolean
   readonly runsSchedulesOf: (author: PeerId) => boolean
   readonly resultDownloads: () => ResultDownloadService
   readonly secrets: () => TaskSecretStore

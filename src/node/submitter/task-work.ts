@@ -27,6 +27,7 @@ export function buildTaskWork(
     | 'secrets'
     | 'timeoutMs'
     | 'input'
+    | 'isConnection'
     | 'terminal'
     | 'inside'
     | 'folder'
@@ -47,6 +48,7 @@ export function buildTaskWork(
     ...(request.cwd === undefined || request.cwd === '' ? { at_home: true } : { cwd: request.cwd }),
     ...(request.timeoutMs === undefined ? {} : { timeout_ms: request.timeoutMs }),
     ...(request.input === true ? { input: true } : {}),
+    ...(request.isConnection === true && { connection: true }),
     ...(request.terminal === undefined ? {} : { terminal: request.terminal }),
     ...(request.inside === undefined ? {} : { inside: request.inside }),
     ...(request.folder === undefined

@@ -99,6 +99,8 @@ interface AttemptExecutionInit {
 }
 
 export class AttemptExecution {
+  /** From then on, the guardian may end the command by itself. */
+  isWindowClosed = false
   private readonly init: AttemptExecutionInit
   private execution: Execution | undefined
   /** Set while the image is being pulled or the login shell's `PATH` is being read. */
@@ -579,6 +581,8 @@ export class AttemptExecution {
     const inputBytes = this.init.input?.readBytes || undefined
     const outcome = {
       ...buildAttemptOutcome(end, output.totalBytes, resources),
+      ...(this.isWindowClosed &&
+        cause === 'killed-on-order' && { isCancelledHere: true as const, error: 'its window was closed' }),
       inputBytes,
       sleptMs: this.init.context.sleptMs(),
       ...(this.advice && (this.advice === 'gpu_hidden' || exitCode !== 0) && { advice: this.advice }),

@@ -5,7 +5,7 @@
 
 import type { BootMs, Clock } from '../../base/index.ts'
 import { type AdminState, isPastDrainDeadline } from '../../membership/index.ts'
-import { hasTerminal, type OfferedTask, type OfferRecord, type StopCause } from '../../task/index.ts'
+import { isInteractive, type OfferedTask, type OfferRecord, type StopCause } from '../../task/index.ts'
 import { NEVER_DUE } from './attempt-leases.ts'
 
 type OrderedEnd = 'drain-deadline' | 'quarantined'
@@ -50,5 +50,5 @@ export class AttemptStopMonitor {
   }
 }
 
-/** Whether the task has a terminal. Quarantine ends such tasks at once, because their user could start new work at any time. */
-const isOpenTo = ({ work }: OfferRecord): boolean => work !== undefined && hasTerminal(work)
+/** Whether the task has a terminal or a connection. Quarantine ends such tasks at once, because their user could start new work at any time. */
+const isOpenTo = ({ work }: OfferRecord): boolean => work !== undefined && isInteractive(work)

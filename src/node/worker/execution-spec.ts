@@ -77,6 +77,7 @@ export function buildCommandSpec(
     deadline: deadline ?? NO_DEADLINE,
     input,
     terminal: command.terminal,
+    ...(command.connection && { lingers: true }),
     reservedMib: resources.memory_mib,
     ...(hasResourceLimits(resources) && {
       limits: { memoryMib: resources.max_memory_mib, cores: resources.max_cores },

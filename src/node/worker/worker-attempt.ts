@@ -23,6 +23,7 @@ import {
   encodeOfferRecord,
   hasSecrets,
   hasTerminal,
+  isInteractive,
   type OfferedTask,
   type OutputLog,
   parseTraceId,
@@ -98,7 +99,7 @@ export class WorkerAttempt {
     this.watch = new AttemptStopMonitor(context.clock, context.adminState, record)
     this.leases = (record.leaseId ?? record.serial) === undefined ? undefined : this.createLeases()
     // Terminal output is not spooled: keystroke echo must not wait for the disk, and nobody reads the output later.
-    const isKept = this.isDetached && !this.hasTerminal
+    const isKept = this.isDetached && !this.isInteractive
     this.spool = isKept || hasSpool ? this.createSpool(hasSpool) : undefined
     const output = this.spool ?? new InMemoryAttemptOutput(this.sendOutput, context.clock)
     this.output = output
@@ -191,12 +192,18 @@ export class WorkerAttempt {
   }
 
   resize(size: WindowSize): void {
+    this.execution.isWindowClosed ||= size.isClosed === true
     this.input?.resize(size)
   }
 
   get graceMs(): number | undefined {
     const { work, resources } = this.task.record
     return readGraceMs(work, resources, this.context.stopBudget.graceMs)
+  }
+
+  get isInteractive(): boolean {
+    const { work } = this.task.record
+    return work !== undefined && isInteractive(work)
   }
 
   get hasTerminal(): boolean {

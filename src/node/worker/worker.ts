@@ -191,10 +191,10 @@ export class Worker {
     this.attemptTable.underLease(leaseId)?.leaseRevoked()
   }
 
-  /** Called when this node stops accepting remote tasks. Remote tasks with a terminal are stopped; the rest may finish. */
+  /** Called when this node stops accepting remote tasks. Remote tasks with a terminal or a connection are stopped; the rest may finish. */
   lendingEnded(): void {
     for (const attempt of this.attemptTable.live)
-      if (attempt.hasTerminal && attempt.task.submitter !== this.init.transport.self)
+      if (attempt.isInteractive && attempt.task.submitter !== this.init.transport.self)
         void attempt.stop('not-lent')
   }
 
@@ -360,7 +360,7 @@ export class Worker {
       case 'remote_task_keys':
         return this.attemptOf(from, message)?.type(message.keys)
       case 'remote_task_window':
-        return this.attemptOf(from, message)?.resize(message)
+        return this.attemptOf(from, message)?.resize({ ...message, isClosed: message.is_closed })
       case 'remote_task_result_ack':
         void this.attemptOf(from, message)?.handle({ type: 'acknowledged' })
         return

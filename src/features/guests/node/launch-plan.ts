@@ -15,6 +15,8 @@ export interface SandboxLaunchPlan {
   readonly gpus: readonly string[]
   /** The named paths whose private files are hidden. Absent if the owner shares private files. */
   readonly searched?: readonly string[] | undefined
+  /** The command is the `sshd` of a connection. */
+  readonly isConnection?: true | undefined
   /** Absent for the machine's network. With `pid`, the command joins the network of that process. */
   readonly network?: (NetworkPrograms & { readonly pid?: number | undefined }) | undefined
 }

@@ -38,13 +38,19 @@ function becomeBubblewrap([json = '', ...rest]: readonly string[]): void {
   own.passOnlyStandardStreams()
   const launcher: readonly [string, ...string[]] =
     network === undefined ? [bwrap] : launchInNetwork(own, bwrap, network)
-  const resolver = network === undefined ? [] : resolverOptions(own)
+  const edited = [
+    ...(network ? editedFileOptions(own, '/etc/resolv.conf', buildGuestResolvConf) : []),
+    // `sshd` would give its terminals to the group `tty`, which has no id in the sandbox, and then give up.
+    ...(plan.isConnection
+      ? editedFileOptions(own, '/etc/group', (text) => text.replace(/^tty:.*\n/m, ''))
+      : []),
+  ]
   const { options, outside } = unwrapVariables(process.env)
   const unlisted = own.memoryFile(Buffer.from(options.map((option) => `${option}\0`).join('')))
   const files = ['--args', String(unlisted), '--seccomp', String(own.memoryFile(filter))]
   // Make bubblewrap ignore the signals sent to the whole process group. Otherwise it would die, and the command's exit code would be lost.
   for (const name of ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM'] as const) own.ignore(constants.signals[name])
-  own.exec([...launcher, ...files, ...mountOptions(mounts), ...resolver, ...rest], outside)
+  own.exec([...launcher, ...files, ...mountOptions(mounts), ...edited, ...rest], outside)
 }
 
 function launchInNetwork(
@@ -58,10 +64,14 @@ function launchInNetwork(
   return [network.nsenter, ...buildNsenterOptions(pid), bwrap, '--sync-fd', String(keepAlive)]
 }
 
-const resolverOptions = (own: CurrentProcessSyscalls): readonly string[] =>
+const editedFileOptions = (
+  own: CurrentProcessSyscalls,
+  file: string,
+  edit: (text: string) => string,
+): readonly string[] =>
   readIfAccessible(() => {
-    const path = realpathSync('/etc/resolv.conf')
-    const text = buildGuestResolvConf(readFileSync(path, 'utf8'))
+    const path = realpathSync(file)
+    const text = edit(readFileSync(path, 'utf8'))
     return ['--ro-bind-data', String(own.memoryFile(Buffer.from(text))), path]
   })
 

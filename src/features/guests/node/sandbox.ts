@@ -60,7 +60,7 @@ export interface SandboxRestrictions extends Pick<SandboxLaunchPlan, 'network'> 
   readonly hidesPrivateFiles?: boolean
 }
 
-type Command = Pick<ExecutionSpec, 'argv' | 'cwd' | 'env' | 'defaultEnv' | 'folders'>
+type Command = Pick<ExecutionSpec, 'argv' | 'cwd' | 'env' | 'defaultEnv' | 'folders' | 'lingers'>
 type Confined = Pick<ExecutionSpec, 'argv' | 'cwd' | 'env' | 'defaultEnv' | 'isIsolated'>
 
 export class Sandbox {
@@ -136,7 +136,14 @@ export class Sandbox {
       ? ['/bin/sh', '-c', FIND_PROGRAM, 'sh']
       : []
     const searched = hidesPrivateFiles ? resolveBindMounts(pathsOf(true)).map(({ real }) => real) : undefined
-    const plan: SandboxLaunchPlan = { bwrap, mounts: view, gpus, searched, network }
+    const plan: SandboxLaunchPlan = {
+      bwrap,
+      mounts: view,
+      gpus,
+      searched,
+      network,
+      isConnection: command.lingers,
+    }
     return {
       argv: [
         process.execPath,

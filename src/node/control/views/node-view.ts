@@ -158,6 +158,8 @@ export const nodeSchema = z.object({
   runsNoCommands: optional(z.boolean()),
   /** The machine is expected to suspend and to change networks. */
   isLaptop: optional(z.boolean()),
+  /** The account under which commands run. Absent for older versions. */
+  account: optional(text),
   runningTasks: count,
   /** `cores` and `freeMemoryBytes` are absent in responses from older versions. `freeMemoryBytes` is also absent while the machine is offline. */
   cores: optional(count),

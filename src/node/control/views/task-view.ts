@@ -404,6 +404,8 @@ export const runRequestSchema = z.object({
   input: optional(z.boolean()),
   /** Runs the command in the folder and environment of another task. The value is `execution` from that task's detailed view. */
   inside: optional(text.max(LIMITS.idBytesMax)),
+  /** Only for `run`: standard input and output are a connection. The output is not logged, and the task lasts as long as any of its processes. */
+  isConnection: optional(z.boolean()),
   /** Only for `run`: connects the listed streams to a terminal of this size. A command with a terminal is never restarted. */
   terminal: optional(
     windowSizeSchema.extend({ streams: z.array(z.enum(['stdin', 'stdout', 'stderr'])).min(1) }),
