@@ -4,6 +4,8 @@
  */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { MiB } from '../../src/base/index.ts'
 import { NODE_FLAGS } from '../testbeds/demo-node.ts'
@@ -66,22 +68,42 @@ export async function reportShell({ options, folder, say, started }: Bench): Pro
       run: ssh.argv(),
       forward: (local, port) => ssh.argv('-N', '-L', `127.0.0.1:${local}:127.0.0.1:${port}`),
     }))
-  const controlledMs: number[] = []
+  const config = join(folder, 'populi-ssh-config')
+  if (ssh !== undefined) writeFileSync(config, await here.cli(['ssh', '--config']))
+  const meshSsh = (...more: string[]): Argv => ['ssh', '-F', config, ...more, `${there.name}.populi`]
+  const overMesh =
+    ssh &&
+    (await enter({
+      shell: meshSsh('-tt'),
+      run: meshSsh(),
+      forward: (local, port) => meshSsh('-N', '-L', `127.0.0.1:${local}:127.0.0.1:${port}`),
+    }))
+  const [controlledMs, commandMs]: [number[], number[]] = [[], []]
   await ssh?.openControl()
   say(`${options.rounds} rounds`)
   // The first round does not count: it compiles the programs.
   for (let round = 0; round <= options.rounds; round += 1) {
-    for (const one of [ours, peer]) await one?.round(round > 0)
+    for (const one of [ours, peer, overMesh]) await one?.round(round > 0)
+    if (ssh !== undefined && round > 0) commandMs.push(await runMs([...populi, 'ssh', there.name, 'true']))
     if (ssh !== undefined && round > 0) controlledMs.push(await runMs([...ssh.controlledArgv(), 'true']))
   }
   const starts = await measureStarts(program, populi, options.rounds)
   const own = { ...ours.statistics(), ...starts }
   say(`\npopuli   ${line(own)}`)
   say(`         version ${own.versionMs} ms, status ${own.statusMs} ms, node -e 0 ${own.emptyNodeMs} ms`)
-  if (ssh === undefined || peer === undefined) return { ours: own, peer: null, ratio: null }
+  if (ssh === undefined || peer === undefined || overMesh === undefined)
+    return { ours: own, peer: null, ratio: null }
   const other = { ...peer.statistics(), controlledRunMs: rounded(median(controlledMs), 1) }
   say(`ssh      ${line(other)}   over a control connection ${other.controlledRunMs} ms`)
+  const ownSsh = { ...overMesh.statistics(), commandMs: rounded(median(commandMs), 1) }
+  say(`.populi  ${line(ownSsh)}   \`populi ssh\` ${ownSsh.commandMs} ms`)
   const ratio = {
+    ssh: {
+      runMs: rounded(ownSsh.runMs / other.runMs),
+      commandMs: rounded(ownSsh.commandMs / other.runMs),
+      stdinMiBPerSecond: rounded(ownSsh.stdinMiBPerSecond / other.stdinMiBPerSecond),
+      stdoutMiBPerSecond: rounded(ownSsh.stdoutMiBPerSecond / other.stdoutMiBPerSecond),
+    },
     versionMs: rounded(own.versionMs / own.emptyNodeMs),
     echoP50Ms: rounded(own.echoP50Ms / other.echoP50Ms),
     runMs: rounded(own.runMs / other.runMs),
@@ -93,7 +115,7 @@ export async function reportShell({ options, folder, say, started }: Bench): Pro
   say(
     `ratios   version ${ratio.versionMs}, true ${ratio.controlledRunMs}, echo ${ratio.echoP50Ms}, MiB/s of the port ${ratio.forwardMiBPerSecond}`,
   )
-  return { ours: own, peer: { name: 'ssh', version: ssh.version, ...other }, ratio }
+  return { ours: { ...own, ssh: ownSsh }, peer: { name: 'ssh', version: ssh.version, ...other }, ratio }
 }
 
 /** Times whole processes. `version` answers before the program is loaded, so `status` stands for the other commands. */

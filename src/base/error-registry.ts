@@ -20,6 +20,7 @@ import { ROLLOUT_ERRORS } from './errors-of/rollout.ts'
 import { SCHEDULE_ERRORS } from './errors-of/schedule.ts'
 import { SECRET_ERRORS } from './errors-of/secrets.ts'
 import { SERVICE_ERRORS } from './errors-of/service.ts'
+import { SSH_ERRORS } from './errors-of/ssh.ts'
 import { STORE_ERRORS } from './errors-of/store.ts'
 import { TASK_ERRORS } from './errors-of/task.ts'
 import { WAKE_ERRORS } from './errors-of/wake.ts'
@@ -242,6 +243,7 @@ export const ERRORS = {
   ...SCHEDULE_ERRORS,
   ...FLEET_ERRORS,
   ...PORT_FORWARD_ERRORS,
+  ...SSH_ERRORS,
   ...WAKE_ERRORS,
   ...CONTAINER_ERRORS,
   ...SECRET_ERRORS,

@@ -26,6 +26,7 @@ import { rolloutFeature } from './rollout/index.ts'
 import { samePathFeature } from './same-path/index.ts'
 import { schedulesFeature } from './schedules/index.ts'
 import { secretsFeature } from './secrets/index.ts'
+import { sshFeature } from './ssh/index.ts'
 import { wakeFeature } from './wake/index.ts'
 
 /** Features are created, started and asked in this order, and stopped in reverse. */
@@ -39,6 +40,7 @@ export const FEATURES = [
   keepersFeature,
   anywhereFeature,
   forwardFeature,
+  sshFeature,
   legacyFeature,
   fleetFeature,
   overviewFeature,

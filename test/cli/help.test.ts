@@ -64,8 +64,6 @@ test.each([
   ['remove attic', 'admin retire attic` or `populi secret remove attic` or `populi schedule remove attic'],
   ['ps -a', 'tasks --all'],
   ['ls', 'nodes` or `populi tasks'],
-  ['ssh attic', 'shell attic'],
-  ['ssh attic top -b', 'run --on attic -- top -b'],
   ['kill -9 42 43', 'cancel 42 43'],
   ['--profile lab stop 42', 'cancel --profile lab 42'],
   ['stop --data-dir /d', 'down --data-dir /d'],

@@ -78,6 +78,7 @@ export function calling(argv: readonly string[], setup: Setup = {}): Calling {
     isStdinTerminal: setup.isStdinTerminal ?? false,
     interfaces: () => setup.interfaces ?? [],
     hasBattery: () => false,
+    exec: () => undefined,
     openInBrowser: setup.openInBrowser ?? (async () => false),
     terminal: setup.terminal ?? NO_TERMINAL,
     passedInput: async () => setup.passedInput,

@@ -118,6 +118,18 @@ describe.skipIf(!canRun)('an admin that lends, and a submitter', () => {
     expect(await asGuest(attempts())).toMatchObject({ code: 0, out: '' })
   })
 
+  it('a guest gets no more with ssh, neither in a session nor through a forward', async () => {
+    const ssh = (...words: string[]) => typedIn(project, laptop, ['ssh', ...words])
+    expect(await ssh('desk', `${attempts()}; echo in`)).toMatchObject({ code: 0, out: 'in\n' })
+    expect(await ssh('-tt', 'desk', 'tty')).toMatchObject({ code: 0, out: '/dev/pts/0\r\n' })
+    const { host } = new URL(facade)
+    const forward = laptop.start(['ssh', '-W', host, 'desk'], project)
+    forward.stdin.write(`GET /v1/populi/nodes HTTP/1.0\r\nHost: ${host}\r\n\r\n`)
+    const [answer] = await once(forward.stdout, 'data')
+    forward.stdin.end()
+    expect(`${answer}`).toMatch(/^HTTP\/1.1 40[13] /)
+  })
+
   it('a guest trains in its folder with its GPU, after its setup, and gets its results', async () => {
     const train = 'echo $(($(cat data) * $(cat ~/factor))) > model; echo $CUDA_VISIBLE_DEVICES; exit 7'
     friend.sh(`echo 'setup = "echo 2 > ~/factor"' > project/populi.project.toml`)

@@ -25,15 +25,11 @@ export function addRunCommand(cli: Cli, program: Command): void {
     group: 'run',
     summary: 'run a command on a node of the mesh and stream its output',
     usualOptions: [...SHORT_HELP_OPTIONS, '--tty', '--dry-run'],
-    guessedAs: {
-      ssh: ([node = '', ...words]) =>
-        words.length === 0 || node.startsWith('-') ? undefined : ['--on', node, '--', ...words],
-    },
     description:
-      'Prints the output of the command and returns its exit code: 128 + signal number if a signal ended it, 124 if it reached its time limit, 127 if the node has no such program, or 126 if the program cannot be started. Messages about the task are printed on standard error. Standard input from a pipe or a file is passed on, and what the command does not read of the first 16 KiB is still there afterwards. Put `< /dev/null` behind the command to pass none. Ctrl-C sends SIGINT to the command and waits until it has ended; after 30 seconds it gets SIGTERM. A second Ctrl-C returns at once, and the command keeps that time. Closing the terminal cancels it with SIGTERM. To start a command that keeps running after you log out, use `populi submit`.',
+      'Prints the output of the command and returns its exit code: 128 + signal number if a signal ended it, 124 if it reached its time limit, 127 if the node has no such program, or 126 if the program cannot be started. Messages about the task are printed on standard error. What you type is passed on, except in scripts and background jobs. So is standard input from a pipe or a file, and what the command does not read of the first 16 KiB is still there afterwards. Put `< /dev/null` behind the command to pass none. Ctrl-C sends SIGINT to the command and waits until it has ended; after 30 seconds it gets SIGTERM. A second Ctrl-C returns at once, and the command keeps that time. Closing the terminal cancels it with SIGTERM. To start a command that keeps running after you log out, use `populi submit`.',
     examples: [
       'populi run -- nvidia-smi',
-      'tar c photos | populi run --on attic -- tar x',
+      'tar c photos | populi run --no-project --on attic -- tar x',
       'populi run --everywhere -- df -h /',
       'populi run --gpus 1 --env STEPS=500 --timeout 2h -- python3 train.py --fast',
     ],
@@ -69,7 +65,7 @@ export function addRunCommand(cli: Cli, program: Command): void {
   })
   addTaskArguments(cli, command, 'run')
     .option('-t, --tty', 'give the command a terminal, for editors, prompts and progress bars')
-    .option('-i, --interactive', 'also pass on what you type in a terminal, line by line')
+    .option('-i, --interactive', 'pass on what you type also in a script or a pipeline, line by line')
     .option(
       '-q, --quiet',
       'print messages about the task only if it cannot run or starts again on another node',

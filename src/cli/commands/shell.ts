@@ -19,9 +19,8 @@ export function addShellCommand(cli: Cli, program: Command): void {
   const command: Command = addCommand<TaskFlags>(cli, program, 'shell', {
     group: 'run',
     summary: 'open a shell on another machine',
-    guessedAs: { ssh: (args) => (args[0]?.startsWith('-') ? [] : args.length > 1 ? undefined : args) },
     description:
-      'The shell has all that the account of that node may do. It stays when the connection breaks or this machine sleeps, and ends with this command. Enter, ~ and . end it when it does not answer, and Enter, ~ and d leave it open for `populi attach`. That machine must lend itself (`populi lend on`).',
+      'The shell has all that the account of that node may do. It stays when the connection breaks or this machine sleeps, and ends with this command, unless its window is closed while something runs in it. Enter, ~ and . end it when it does not answer, and Enter, ~ and d leave it open for `populi attach`. That machine must lend itself (`populi lend on`).',
     examples: ['populi shell attic', 'populi shell attic --files --gpus 1'],
     usualOptions: [
       '--gpus',

@@ -50,6 +50,7 @@ async function call({ dataDir, args, cwd = process.cwd(), env }: CliCall): Promi
     stderr: sink(err),
     interfaces,
     hasBattery,
+    exec: () => undefined,
     openInBrowser: async () => false,
     now,
     pause,
