@@ -56,7 +56,10 @@ export async function locateHost(cli: Cli, name: string) {
 export async function serveConnection(cli: Cli, user: string, name: string): Promise<number> {
   const { client, io, dataDir } = cli
   const { place } = await locateHost(cli, name)
-  const [identity, host] = [await ensureKey(dataDir, 'identity'), await ensureKey(dataDir, name.toLowerCase() + HOST_SUFFIX)]
+  const [identity, host] = [
+    await ensureKey(dataDir, 'identity'),
+    await ensureKey(dataDir, name.toLowerCase() + HOST_SUFFIX),
+  ]
   let [isPassing, isRunning, isClosed, errors] = [false, false, false, '']
   async function* input(): AsyncGenerator<Uint8Array> {
     yield Buffer.from(`${user}\n${identity.known}\n${host.secret.replaceAll('\n', '\\n')}\n`)
@@ -83,9 +86,26 @@ export async function serveConnection(cli: Cli, user: string, name: string): Pro
   }
   // Ctrl-C and a closed window are meant for ssh, which may go on in the background.
   io.onInterrupt((signal) => signal === 'SIGTERM' && left.abort())
-  const request = { ...place, argv: ['sh', '-c', 'eval "$START_SSHD"'], env: { START_SSHD: SERVER }, name: 'ssh', fallback: 'none' as const }
+  const request = {
+    ...place,
+    argv: ['sh', '-c', 'eval "$START_SSHD"'],
+    env: { START_SSHD: SERVER },
+    name: 'ssh',
+    fallback: 'none' as const,
+  }
   await client
-    .run({ ...request, cwd: undefined, timeoutMs: undefined, input: true, isConnection: true, unmaskedStdout: true }, report, left.signal)
+    .run(
+      {
+        ...request,
+        cwd: undefined,
+        timeoutMs: undefined,
+        input: true,
+        isConnection: true,
+        unmaskedStdout: true,
+      },
+      report,
+      left.signal,
+    )
     .catch((thrown: unknown) => {
       if (!left.signal.aborted) throw thrown
     })
@@ -97,7 +117,11 @@ async function explain(cli: Cli, task: TaskView, name: string, errors: string): 
   if (task.exitCode === EXIT_OTHER_ACCOUNT)
     throw new CodedError('ssh.other_account', { name, account: `${errors.split(' ').at(-1)}` })
   const hint = findTaskFailureHint(task, undefined)
-  const lines = [errors, task.state !== 'completed' && `task ${formatTaskEndClause(task)}`, hint && `hint: ${hint}`]
+  const lines = [
+    errors,
+    task.state !== 'completed' && `task ${formatTaskEndClause(task)}`,
+    hint && `hint: ${hint}`,
+  ]
   for (const line of lines.flatMap((one) => (one ? one.split(/\r?\n/) : []))) await cli.tell(line)
   return exitCodeOfTask(task)
 }

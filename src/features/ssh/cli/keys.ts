@@ -36,7 +36,9 @@ export async function ensureKey(dataDir: string, name: string): Promise<{ secret
 
 function generate(file: string): void {
   try {
-    execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-C', 'populi', '-f', file], { stdio: 'pipe' })
+    execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-C', 'populi', '-f', file], {
+      stdio: 'pipe',
+    })
   } catch (cause) {
     throw (cause as NodeJS.ErrnoException).code === 'ENOENT' ? new CodedError('ssh.no_client') : cause
   }

@@ -17,13 +17,23 @@ export function addSsh(cli: Cli, program: Command): void {
     summary: 'use OpenSSH with a machine or a running task, without keys',
     description:
       'Takes the options of ssh, and a machine or the name of a running task as the host. With a task, the session has its folder, variables and GPUs. The machine must lend itself (`populi lend on`) and have `sshd` installed, which need not run. With the lines of --config in ~/.ssh/config, NAME.populi is a host for every tool.',
-    examples: ['populi ssh attic', "rsync -a -e 'populi ssh' photos attic:", 'populi ssh --config >> ~/.ssh/config'],
+    examples: [
+      'populi ssh attic',
+      "rsync -a -e 'populi ssh' photos attic:",
+      'populi ssh --config >> ~/.ssh/config',
+    ],
     run: async ({ config, stdio }, words) => {
       if (config) return await printConfig(cli)
-      const at = words.findIndex((word, place) => !word.startsWith('-') && !TAKES_NEXT.test(words[place - 1] ?? ''))
+      const at = words.findIndex(
+        (word, place) => !word.startsWith('-') && !TAKES_NEXT.test(words[place - 1] ?? ''),
+      )
       const [, user, name] = /^(?:(.+)@)?(\w[\w.-]*?)(?:\.populi)?$/.exec(words[at] ?? '') ?? []
       if (name === undefined)
-        throw invalidInput('host', words[at] ?? '', 'a machine, or the name or id of a task, as in `populi ssh attic`')
+        throw invalidInput(
+          'host',
+          words[at] ?? '',
+          'a machine, or the name or id of a task, as in `populi ssh attic`',
+        )
       if (stdio) cli.exitCode = await serveConnection(cli, user ?? '', name)
       else await runSsh(cli, words.slice(0, at), user, name, words.slice(at + 1))
     },
@@ -49,12 +59,26 @@ async function listOptions({ dataDir }: Cli): Promise<readonly string[]> {
   ]
 }
 
-async function runSsh(cli: Cli, before: readonly string[], user: string | undefined, name: string, after: readonly string[]): Promise<void> {
+async function runSsh(
+  cli: Cli,
+  before: readonly string[],
+  user: string | undefined,
+  name: string,
+  after: readonly string[],
+): Promise<void> {
   const { account } = await locateHost(cli, name)
   // In ssh the first value of an option wins, so those of the user come first.
-  const own = [...(await listOptions(cli)), ...(!user && account && ACCOUNT.test(account) ? [`User ${account}`] : [])]
+  const own = [
+    ...(await listOptions(cli)),
+    ...(!user && account && ACCOUNT.test(account) ? [`User ${account}`] : []),
+  ]
   const host = `${user ? `${user}@` : ''}${name}${HOST_SUFFIX}`
-  const args = [...before.filter((word) => word !== '--'), ...own.flatMap((one) => ['-o', one]), host, ...after]
+  const args = [
+    ...before.filter((word) => word !== '--'),
+    ...own.flatMap((one) => ['-o', one]),
+    host,
+    ...after,
+  ]
   const ssh = spawnSync('sh', ['-c', 'command -v ssh'], { encoding: 'utf8', env: cli.io.env }).stdout.trim()
   if (ssh === '') throw new CodedError('ssh.no_client')
   cli.io.exec(ssh, args)
@@ -65,12 +89,19 @@ async function printConfig(cli: Cli): Promise<void> {
   const machines = (await cli.client.nodes()).flatMap(({ nodeId, account = '', remoteExecute }) =>
     ACCOUNT.test(account) ? { nodeId, account, remoteExecute } : [],
   )
-  const [most] = [...Map.groupBy(machines.filter(({ remoteExecute }) => remoteExecute), ({ account }) => account).values()].sort(
-    (one, other) => other.length - one.length,
-  )
+  const [most] = [
+    ...Map.groupBy(
+      machines.filter(({ remoteExecute }) => remoteExecute),
+      ({ account }) => account,
+    ).values(),
+  ].sort((one, other) => other.length - one.length)
   const blocks = [
     ...machines.map(({ nodeId, account }) => [`Host ${nodeId}${HOST_SUFFIX}`, `User ${account}`]),
-    [`Host *${HOST_SUFFIX}`, `User ${most?.[0]?.account ?? userInfo().username}`, ...(await listOptions(cli))],
+    [
+      `Host *${HOST_SUFFIX}`,
+      `User ${most?.[0]?.account ?? userInfo().username}`,
+      ...(await listOptions(cli)),
+    ],
   ]
   const config = `\n${blocks.map((lines) => `${lines.join('\n  ')}\n`).join('')}`
   await cli.answer({ config }, () => config)
