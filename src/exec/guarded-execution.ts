@@ -186,7 +186,7 @@ export class GuardedExecution {
     this.firstKeyTicks ??= Math.floor(uptime() * TICKS_PER_SECOND) - 1
   }
 
-  /** What a shell's profile has started, or a sandbox around it, is older than the first keystroke. */
+  /** Processes older than the first keystroke do not count: they belong to the shell's profile or to a sandbox. */
   async endIfIdle(graceMs: number): Promise<void> {
     const { firstKeyTicks = Number.POSITIVE_INFINITY, leader } = this
     const { found } = await this.search.scan()

@@ -20,7 +20,7 @@ export class ByteReader {
   private buffer = Buffer.allocUnsafe(KiB)
   private start = 0
   private end = 0
-  /** What is left of a `packed` message. It is read before the buffer. */
+  /** The unread rest of a `packed` message. It is read before the buffer. */
   private unpacked: Buffer = Buffer.alloc(0)
   private socket: TLSSocket | undefined
   private isPaused = false

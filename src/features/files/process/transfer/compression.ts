@@ -48,7 +48,7 @@ export function unpackMessages(frame: Uint8Array, bytesMax: number): Buffer {
 /** Compresses each pack of content while the one before it is sent. The level rises while the link is the slower of the two, and falls otherwise. */
 export class AdaptiveCompressor {
   level: number
-  /** What was sent since the level was chosen. The first bytes only fill the kernel's buffer. */
+  /** The amount sent since the level was chosen. The first bytes only fill the kernel's buffer. */
   private span = { bytes: -SPAN_BYTES, tookMs: 0, waitedMs: 0 }
   private tookMs = 0
   /** After packs that did not shrink, more and more are not tried. */

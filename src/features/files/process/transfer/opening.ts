@@ -22,7 +22,7 @@ import {
   treeSchema,
 } from './wire.ts'
 
-/** What a receiver has and wants. */
+/** A receiver's first message: the files that it has, and those that it wants. */
 export class Greeting {
   readonly old: TransferredTreeRecord | undefined
   readonly wishes: Pick<Hello, 'revision' | 'changes' | 'attach'>
