@@ -190,26 +190,10 @@ export class Prober {
       if (isShared && member?.isFar === true && member.probe?.isUnderWay !== true) return
       this.next += 1
       if (member === undefined || !member.isLive || member.probe?.isUnderWay === true) continue
-      if (this.mayRest(member)) {
-        member.restedAt = context.now
-        continue
-      }
       this.start(member, true)
       if (!member.isFar) return
       isShared = true
     }
-  }
-
-  /**
-   * A distant member without tasks is not probed soon after any message of its own, because its link may be metered. The silence
-   * before a probe counts towards the suspicion, so the member is declared dead no later.
-   */
-  private mayRest(member: Member): boolean {
-    const { context } = this
-    const isIdle = member.status === 'alive' && member.isConnected && !member.record?.record.running_tasks
-    const silentMs = context.now - (member.heardAt ?? Number.NEGATIVE_INFINITY)
-    const restMs = context.optionsFor(member.isFar).probePeriodMs - context.options.probePeriodMs
-    return isIdle && context.health.score === 0 && silentMs < restMs
   }
 
   private timeoutMs(member: Member): number {

@@ -156,10 +156,7 @@ export class Suspicions implements ProbeResultListener {
     const evidence = member.hasClosed && !member.isConnected ? 'closed' : 'silence'
     const before = suspicion.evidence
     if (before === undefined) {
-      const { restedAt = 0, heardAt = 0 } = member
-      suspicion.since = bootMs(
-        this.context.now - (evidence === 'silence' ? Math.max(0, restedAt - heardAt) : 0),
-      )
+      suspicion.since = this.context.now
       suspicion.witnesses = this.table.witnessesOf(member) - Number(member.isNeighbour)
     }
     this.table.learn(
