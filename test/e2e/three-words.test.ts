@@ -26,6 +26,8 @@ async function windowOn(machines: Machines, name: string, folder: string, comman
     end: async () => {
       // A test that failed may have left a question.
       await window.press('C-c')
+      // A command that still runs would read the next line, as with ssh.
+      await window.shows(/home>$/)
       await window.enter(`clear; ${populi} down; echo over`)
       await window.shows(/^over$/m).finally(() => window.end())
     },
@@ -77,7 +79,7 @@ test.skipIf(!canMakeMachines() || !isInstalled('tmux'))(
     await laptop.answer('')
     await laptop.shows('laptop runs in the background')
     await laptop.command('run --on desk -- ip -brief address show lan0')
-    await laptop.shows('192.168.77.2/24')
+    await laptop.shows(/192\.168\.77\.2\/24.*home>$/s)
     const seconds = ((performance.now() - begun) / 1000).toFixed(1)
     process.stdout.write(`${commands.length} commands, ${seconds} s:\n${commands.join('\n')}\n`)
     expect(commands).toHaveLength(3)
