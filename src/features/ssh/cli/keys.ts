@@ -26,6 +26,7 @@ export async function ensureKey(dataDir: string, name: string): Promise<{ secret
       await Promise.all(['key', 'key.pub'].map((file) => syncPath(join(made, file))))
       // This fails if another connection was faster.
       tryOrUndefined(() => renameSync(made, folder))
+      await syncPath(join(dataDir, 'ssh'))
     } finally {
       rmSync(made, { recursive: true, force: true })
     }
