@@ -31,6 +31,8 @@ const EARLY_INTERVAL_FRACTION = 1 / 4
 const BURST = 4
 const INTRODUCTIONS = 3
 const GREETINGS = 2
+/** While nothing changes, the interval doubles this often. */
+const DOUBLINGS_MAX = 3
 
 export type SignRecord = (statement: Uint8Array) => Uint8Array
 
@@ -48,6 +50,8 @@ export class HeartbeatPublisher {
   private isRecordUrgent = false
   private isRefuting = false
   private greetingsLeft = 0
+  /** The heartbeats in a row that had no news. */
+  private repeats = 0
   /** After a reconnect, the extra heartbeats wait until this time, so that the new connection can set up its gossip stream. */
   private greetFrom: BootMs = bootMs(0)
   private introductionsLeft = INTRODUCTIONS
@@ -145,6 +149,8 @@ export class HeartbeatPublisher {
       recordVersion,
       ...changes,
     }
+    const isNews = this.isRefuting || this.greetingsLeft > 0 || Object.keys(changes).length > 0
+    this.repeats = isNews ? 0 : this.repeats + 1
     this.isRefuting = false
     if (now >= this.greetFrom) this.greetingsLeft = Math.max(0, this.greetingsLeft - 1)
     this.introductionsLeft = Math.max(0, this.introductionsLeft - 1)
@@ -185,7 +191,9 @@ export class HeartbeatPublisher {
     const { timers, options } = this.context
     const permittedAt = this.usedUntil - (BURST - 1) * this.intervalMs * EARLY_INTERVAL_FRACTION
     const soon = this.pauseUntil(options.accusationBatchMs)
-    let at = this.pauseUntil(this.intervalMs)
+    // In a larger mesh, heartbeats are the only sign of life from members that are no neighbours.
+    const mayRest = !this.isRecordNew && this.table.members.length <= options.fullMeshMax
+    let at = this.pauseUntil(this.intervalMs * 2 ** (mayRest ? Math.min(this.repeats, DOUBLINGS_MAX) : 0))
     if (this.isRefuting) at = Math.min(at, soon)
     if (this.isRecordUrgent) at = Math.min(at, Math.max(permittedAt, soon))
     const later = Math.max(permittedAt, this.pauseUntil(options.probePeriodMs))

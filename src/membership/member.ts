@@ -63,6 +63,8 @@ export class Member {
   hasClosed = false
   /** When the member's last stream message arrived. */
   heardAt: BootMs | undefined
+  /** When a regular probe of it was last left out. */
+  restedAt: BootMs | undefined
   /** When the last message from the member itself arrived, including gossip. */
   lastSeen: BootMs | undefined
   /** When this node last learnt, from any source, that the member is alive. */

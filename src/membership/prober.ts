@@ -190,10 +190,31 @@ export class Prober {
       if (isShared && member?.isFar === true && member.probe?.isUnderWay !== true) return
       this.next += 1
       if (member === undefined || !member.isLive || member.probe?.isUnderWay === true) continue
+      if (this.mayRest(member)) {
+        member.restedAt = context.now
+        continue
+      }
       this.start(member, true)
       if (!member.isFar) return
       isShared = true
     }
+  }
+
+  /**
+   * A distant member without tasks is not probed soon after any message of its own, because its link may be metered. The silence
+   * before a probe counts towards the suspicion, so the member is declared dead no later.
+   *
+   * Only our own probes measure the distance, and one slow answer makes a nearby member look distant. Its probes of us must not
+   * keep us from finding that out, so we pause for no more periods than we have samples.
+   */
+  private mayRest(member: Member): boolean {
+    const { context } = this
+    const isIdle = member.status === 'alive' && member.isConnected && !member.record?.record.running_tasks
+    const silentMs = context.now - (member.heardAt ?? Number.NEGATIVE_INFINITY)
+    const restMs = context.optionsFor(member.isFar).probePeriodMs - context.options.probePeriodMs
+    const pauseMs = context.now - (member.probe?.sentAt ?? 0)
+    const isMeasured = pauseMs < (member.roundTrip?.samples ?? 0) * context.options.probePeriodMs
+    return isIdle && isMeasured && context.health.score === 0 && silentMs < restMs
   }
 
   private timeoutMs(member: Member): number {

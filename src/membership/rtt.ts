@@ -37,6 +37,11 @@ export class RoundTripEstimator {
     return Math.min(...this.recentMs)
   }
 
+  /** The number of samples behind `leastMs` that are from the present connection. */
+  get samples(): number {
+    return this.isOld ? 0 : this.recentMs.length
+  }
+
   /** Called for a new connection, whose path may differ. The next sample replaces the recent ones. */
   startOver(): void {
     this.isOld = true

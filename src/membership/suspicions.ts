@@ -156,7 +156,10 @@ export class Suspicions implements ProbeResultListener {
     const evidence = member.hasClosed && !member.isConnected ? 'closed' : 'silence'
     const before = suspicion.evidence
     if (before === undefined) {
-      suspicion.since = this.context.now
+      const { restedAt = 0, heardAt = 0 } = member
+      suspicion.since = bootMs(
+        this.context.now - (evidence === 'silence' ? Math.max(0, restedAt - heardAt) : 0),
+      )
       suspicion.witnesses = this.table.witnessesOf(member) - Number(member.isNeighbour)
     }
     this.table.learn(

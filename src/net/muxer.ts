@@ -21,6 +21,8 @@ type MakeFactory = ReturnType<typeof yamux>
 const makeFactory: MakeFactory = yamux({
   maxInboundStreams: LIMITS.connectionStreamsMax,
   maxOutboundStreams: LIMITS.connectionStreamsMax,
+  // Probes keep the connections of neighbours open, and the others close when they are idle.
+  keepAliveInterval: 600_000,
 })
 
 export function createYamuxMuxer(...components: Parameters<MakeFactory>): StreamMuxerFactory {

@@ -20,9 +20,9 @@ function introduced(): Driven {
 }
 
 describe('own heartbeats', () => {
-  test('the first call sends a heartbeat at once, then one per interval with a rising sequence', () => {
+  test('the first call sends a heartbeat at once, and without news one follows every eight intervals, with a rising sequence', () => {
     const node = introduced()
-    node.run(3 * INTERVAL_MS)
+    node.run(3 * 8 * INTERVAL_MS)
     const sequences = beats(node).map(({ sequence }) => sequence)
     expect(sequences).toHaveLength(3)
     expect(sequences[2]).toBe((sequences[0] ?? 0) + 2)
@@ -50,6 +50,9 @@ describe('own heartbeats', () => {
   test('counters wait for the regular heartbeat, and an urgent change takes them along', () => {
     const node = introduced()
     const counted = (free: number, more = {}) => record('self', { gpu_free_mib: [free], ...more })
+    node.step({ type: 'record', record: counted(1024) })
+    node.run(1000)
+    node.taken()
     node.step({ type: 'record', record: counted(512), canWait: true })
     expect(beats(node)).toEqual([])
     node.run(INTERVAL_MS)
@@ -66,7 +69,7 @@ describe('own heartbeats', () => {
     const node = introduced()
     node.step({ type: 'record', record: record('self', { running_tasks: 1 }) })
     node.taken()
-    node.run(2 * INTERVAL_MS)
+    node.run(3 * INTERVAL_MS)
     for (const beat of beats(node)) {
       expect(beat.recordVersion).toBe(2)
       expect(beat).not.toHaveProperty('change')
@@ -103,6 +106,8 @@ describe('own heartbeats', () => {
 
   test('a heartbeat that was planned is not postponed when the mesh grows', () => {
     const node = introduced()
+    node.step({ type: 'record', record: record('self', { running_tasks: 1 }) })
+    node.taken()
     const roster = new Map(rosterOf(30)).set(ATTIC, nodeId('attic'))
     node.step({ type: 'roster', roster })
     node.run(INTERVAL_MS)

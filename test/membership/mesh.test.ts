@@ -56,6 +56,36 @@ describe('5 members', () => {
     )
   })
 
+  test('2 idle members 40 ms apart share one probe in three to four seconds, and notice a stop within the time of a probe each second', () => {
+    const { probePeriodMs, suspicionMs } = MEMBERSHIP_PRESETS.wan
+    let pings = 0
+    for (let seed = 1; seed <= 40; seed += 1) {
+      const mesh = new Mesh({ size: 2, seed, farMs: 40 })
+      mesh.run(30_000)
+      const before = mesh.pings
+      mesh.run(60_000 + 100 * seed)
+      pings += mesh.pings - before
+      const { now } = mesh
+      mesh.stop(1)
+      mesh.run(120_000)
+      // Without a third member the failed probe doubles the timeout, and verdicts are spread by a tenth.
+      expect((mesh.deaths(now)[0]?.at ?? Number.NaN) - now).toBeLessThan(
+        1000 + 2 * probePeriodMs + 2.2 * suspicionMs,
+      )
+    }
+    expect(pings / 40).toBeLessThan(62 / 3)
+  })
+
+  test('a member nearby whose first answers were slow does not stay distant', () => {
+    for (let seed = 1; seed <= 40; seed += 1) {
+      const mesh = new Mesh({ size: 2, seed, farMs: 40 })
+      mesh.run(1000)
+      mesh.farMs = 0
+      mesh.run(4000)
+      expect([0, 1].map((by) => mesh.at(by).core.member(mesh.at(1 - by).peer)?.isFar)).toEqual([false, false])
+    }
+  })
+
   test.each(['kill', 'stop'] as const)(
     '3 members at home notice a %s as soon with a member 40 ms away as without it',
     (fault) => {

@@ -45,9 +45,10 @@ interface MeshInit {
 export class Mesh {
   now = bootMs(1000)
   readonly changes: Seen[] = []
+  pings = 0
   readonly nodes: Node[]
   private readonly options: MembershipOptions
-  private readonly farMs: number
+  farMs: number
   private readonly random: Random
   private readonly roster: ReadonlyMap<PeerId, NodeId>
   private readonly indices = new Map<PeerId, number>()
@@ -197,6 +198,7 @@ export class Mesh {
           break
         case 'send': {
           const to = this.nodeOf(effect.peer)
+          if (effect.message.type === 'ping') this.pings += 1
           if (!node.connected.has(to.peer) && (effect.patienceMs === 0 || !this.dial(node, to))) break
           const farMs = [node, to].includes(this.at(this.nodes.length - 1)) ? this.farMs : 0
           this.later(farMs + 1 + this.random.float() * 2, () => {
