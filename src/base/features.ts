@@ -51,6 +51,7 @@ export const PROTOCOL_FEATURES = {
   core_shares: 'The node hides from an array member that it has reserved a share of a small mesh.',
   idle_terminals: 'The node ends a terminal whose window was closed only if nothing was started in it.',
   max_args: 'As a keeper, the node gives several lines of `--each` to one member of an array.',
+  'option:server': 'The node keeps the data of a server in place from one task to the next.',
   schedule_rewinds:
     'The replicated log can set a schedule back after a wrong clock has moved it into the future.',
 } as const satisfies Record<string, string>

@@ -85,13 +85,13 @@ export {
   GPU_KINDS,
   type GpuKind,
   IMAGE_NAME_PATTERN,
+  imageBuildSchema,
   imageCommandPlaceholder,
   needsNvidia,
   neverRestarts,
   QUEUE_MODES,
   type Resources,
   resourcesSchema,
-  restartsAlways,
   taskRequirementsSchema,
   usesImageDefaults,
   WORK_TYPES,
@@ -100,6 +100,7 @@ export {
 } from './resources.ts'
 export { ROLES, type Role } from './roles.ts'
 export { isNodeSecretVariable } from './secret-variables.ts'
+export { isServer, SERVER_KEY_PATTERN, serverKeyOf } from './server.ts'
 export { raceStaggered } from './side-by-side.ts'
 export { formatMemory, formatSize, SIZE_UNITS } from './size-text.ts'
 export {

@@ -60,6 +60,10 @@ export const NOTICES = {
     'files.decomposed':
       'Linux does not find these names as people type them, because they are stored in the Unicode form NFD; rename them, or use a pattern: {paths}',
     'files.old_node': '{node} needs an update{effect}',
+    'files.database_stays':
+      'the server keeps its own database, and your changed one stays here: {paths}; `populi cp` replaces it on purpose',
+    'task.other_image':
+      '{node} has a build of {image} from {there}, and yours is from {here}; `{command}` sends yours',
     'files.moved_on_worker': 'the {path} that was made on the worker is now called {as}',
     'files.pool_outdated':
       'the folder has changed since the first call of this pool, and only a new pool gets: {paths}',

@@ -339,6 +339,10 @@ export const REASONS = {
     'the node could run the task, but the chosen node has a faster connection',
     NOTHING_TO_DO,
   ),
+  image_absent: reason(
+    'the node could run the task, but lacks its image, which you have built',
+    NOTHING_TO_DO,
+  ),
   lent_less_gladly: reason(
     'the node could run the task, but it is on battery, or the settings of the chosen node give it preference',
     NOTHING_TO_DO,
@@ -480,7 +484,7 @@ export const REASONS = {
     'the task has to wait for earlier tasks of its session',
     '`populi tasks` lists them, and `populi cancel ID` ends one',
   ),
-  replaced: reason('a newer task of its session has replaced the task', NOTHING_TO_DO),
+  replaced: reason('a newer task of its session, or `populi restart`, has replaced the task', NOTHING_TO_DO),
   cancelled_by_user: reason('the task was cancelled by its owner', NOTHING_TO_DO),
   local_execution_ended: reason(
     'the task had to be ended on the node where it was submitted',

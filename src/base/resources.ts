@@ -55,9 +55,12 @@ const declaredResourcesSchema = z.object({
 })
 export type Resources = Readonly<z.output<typeof declaredResourcesSchema>>
 
-/** Whether a task has `--restart always`. */
-export const restartsAlways = (resources: Resources | undefined): boolean =>
-  resources?.extra?.['restart'] === 'always'
+/** The user's own build of an image. `on` names the machines that have any build of it. */
+export const imageBuildSchema = z.object({
+  engine: z.enum(['podman', 'docker']),
+  created_unix_ms: z.int().min(0).max(8.64e15),
+  on: z.array(z.string().max(LIMITS.idBytesMax)).max(LIMITS.rosterMax),
+})
 
 /** Whether a task has `--restart never`. */
 export const neverRestarts = (resources: Resources | undefined): boolean =>

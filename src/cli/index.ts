@@ -61,4 +61,5 @@ export { addTaskFlags, buildRunRequest, isCwdInNamedPath, type TaskFlags } from 
 export { addTaskSelection, selectTasks, TASK_SINCE_MS_MAX, type TaskSelection } from './task-selection.ts'
 export { awaitBestEffort } from './unless-slow.ts'
 export { promptWithoutEcho } from './unseen-input.ts'
+export { addRetryVariableOptions, collectRetrySecrets, type EnvAndSecretOptions } from './variable-options.ts'
 export { wakeNamedMachines } from './wake-machines.ts'

@@ -73,6 +73,12 @@ export interface ImageRequest {
   readonly hasNvidiaGpus: boolean
 }
 
+export interface ImageBuild {
+  readonly engine: ContainerEngine['name']
+  readonly createdUnixMs: number
+  readonly isBuiltHere: boolean
+}
+
 /** An image in the store of an engine, with the settings from its Dockerfile. */
 export interface ResolvedImage {
   readonly id: string

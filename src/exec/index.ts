@@ -22,6 +22,7 @@ export {
   type ExecutionDeadline,
   type ExecutionEnd,
   type ExecutionSpec,
+  type ImageBuild,
   type ImageRequest,
   type InputSource,
   NO_DEADLINE,

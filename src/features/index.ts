@@ -4,6 +4,7 @@ import { CORE_CALLS } from '../node/control/index.ts'
 import { anywhereFeature } from './anywhere/index.ts'
 import { artifactsFeature } from './artifacts/index.ts'
 import { backupFeature } from './backup/index.ts'
+import { builtImagesFeature } from './built-images/index.ts'
 import { commitsFeature } from './commits/index.ts'
 import { dashboardFeature } from './dashboard/index.ts'
 import { doctorFeature } from './doctor/index.ts'
@@ -26,6 +27,7 @@ import { rolloutFeature } from './rollout/index.ts'
 import { samePathFeature } from './same-path/index.ts'
 import { schedulesFeature } from './schedules/index.ts'
 import { secretsFeature } from './secrets/index.ts'
+import { serversFeature } from './servers/index.ts'
 import { sshFeature } from './ssh/index.ts'
 import { wakeFeature } from './wake/index.ts'
 
@@ -41,6 +43,8 @@ export const FEATURES = [
   anywhereFeature,
   forwardFeature,
   sshFeature,
+  serversFeature,
+  builtImagesFeature,
   legacyFeature,
   fleetFeature,
   overviewFeature,

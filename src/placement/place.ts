@@ -22,6 +22,7 @@ import type {
 } from './plan.ts'
 import {
   compareRankedCandidates,
+  lacksImage,
   type RankedCandidate,
   scoreCandidate,
   sumScorePoints,
@@ -180,6 +181,7 @@ function whyNotChosen(
   chosen: Candidate,
   policy: PlacementPolicy,
 ): readonly Reason[] {
+  if (lacksImage(task, candidate) && !lacksImage(task, chosen)) return ['image_absent']
   if (candidate.self && task.typedOn === undefined) return ['local_is_last_resort']
   const own = scoreCandidate(task, candidate, policy)
   const best = scoreCandidate(task, chosen, policy)

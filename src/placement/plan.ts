@@ -40,6 +40,8 @@ export interface PlacementTask {
   readonly moves?: 'always' | 'unless-bound' | undefined
   /** The machines rejected by feature filters, each with a human-readable reason. */
   readonly rejected?: ReadonlyMap<PeerId, string>
+  /** The machines that have the task's image, if the user has built it. */
+  readonly imageOn?: readonly string[]
   readonly hasSecrets?: boolean
   readonly adminsOnly?: boolean | undefined
   /** A folder is uploaded with the command. */

@@ -80,14 +80,15 @@ function fitOf(resources: Resources, gpus: readonly PlacementGpu[]): number {
 export const sumScorePoints = ({ load, link, fit, owner }: PlacementScore): number =>
   load + link + fit + owner
 
+export const lacksImage = ({ imageOn }: PlacementTask, { nodeId }: Candidate): boolean =>
+  imageOn?.includes(nodeId) === false
+
 /** Negative when `a` is preferred. The order is total, so the result is never 0 for two different peers. */
-export function compareRankedCandidates(
-  { id: taskId, typedOn }: PlacementTask,
-  a: RankedCandidate,
-  b: RankedCandidate,
-): number {
+export function compareRankedCandidates(task: PlacementTask, a: RankedCandidate, b: RankedCandidate): number {
   const [one, other] = [a.candidate, b.candidate]
+  const { id: taskId, typedOn } = task
   return (
+    Number(lacksImage(task, one)) - Number(lacksImage(task, other)) ||
     (typedOn === undefined ? Number(one.self) - Number(other.self) : 0) ||
     a.points - b.points ||
     spread(taskId, one.peer) - spread(taskId, other.peer) ||

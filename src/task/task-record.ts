@@ -2,12 +2,12 @@ import { z } from 'zod'
 import {
   type DownloadState,
   downloadStateSchema,
+  isServer,
   type LeaseId,
   type NodeId,
   neverRestarts,
   type PeerId,
   type Reason,
-  restartsAlways,
   TASK_STATES,
   type TaskId,
   taskRequirementsSchema,
@@ -323,7 +323,7 @@ export function asksForResources({ demand }: Pick<TaskRecord, 'demand'>): boolea
 
 /** `--restart always` takes effect with the first start, so that a mistyped command fails at once. */
 export const hasEndlessAttempts = ({ demand, starts }: TaskRecord): boolean =>
-  starts > 0 && restartsAlways(demand.resources)
+  starts > 0 && isServer(demand.resources)
 
 /** Whether the task was interrupted, and neither a plain cancel nor a revocation has followed. */
 export const isInInterruptGracePeriod = ({ isInterrupted, isEscalated, attempt }: TaskRecord): boolean =>

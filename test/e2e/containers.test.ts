@@ -150,23 +150,65 @@ describe('3 real nodes, and two workers with engines', NIGHTLY, () => {
     },
   )
 
-  it.each(ENGINES)('`--restart always` keeps a volume of %s until the task is cancelled', async (engine) => {
+  it.each(ENGINES)('`--restart always` keeps a volume of %s until its data is deleted', async (engine) => {
     const image = `${REGISTRY}/with-volume`
     const changes = ['--change', 'ENV PATH=/bin', '--change', 'VOLUME /tmp']
     await theLab().asAccount([engine, 'import', ...changes, join(theLab().folder, 'image.tar'), image])
     const script =
       'echo >>/tmp/starts; [ $(wc -l </tmp/starts) -ge 2 ] && echo ready $(wc -l </tmp/starts) && sleep 600'
-    const id = await begin(
-      ['--verbose', '--on', engine, '--restart', 'always', '--image', image, '--', 'sh', '-c', script],
-      'deleted when the task is cancelled',
-    )
+    const id = await begin([
+      '--on',
+      engine,
+      '--restart',
+      'always',
+      '--image',
+      image,
+      '--',
+      'sh',
+      '-c',
+      script,
+    ])
     await node(engine).end('SIGKILL')
     await node(engine).up()
     await expect.poll(async () => (await populi(['logs', id])).out).toContain('ready 3')
     const volumes = () => theLab().asAccount([engine, 'volume', 'ls', '--quiet'])
-    expect(await volumes()).toContain(id)
-    await populi(['cancel', id])
-    await expect.poll(volumes, { interval: 1000 }).toBe('')
+    const restarted = (await populi(['restart', id])).out.trim()
+    await expect.poll(async () => (await populi(['logs', restarted])).out).toContain('ready 4')
+    expect((await populi(['files', restarted, '--delete'])).code).toBe(4)
+    await populi(['cancel', restarted])
+    const retried = (await populi(['retry', restarted])).out.trim()
+    await expect.poll(async () => (await populi(['logs', retried])).out).toContain('ready 5')
+    await populi(['cancel', retried])
+    expect(await volumes()).not.toBe('')
+    expect((await populi(['files', retried, '--delete'])).out).toContain('has deleted the data')
+    expect(await volumes()).toBe('')
+  })
+
+  it('a rebuilt image is named with the command that sends it, and a machine that lacks it comes last', async () => {
+    const build = (engine: string, mark: string) =>
+      theLab().asAccount([
+        engine,
+        'import',
+        ...['--change', 'ENV PATH=/bin', '--change', `ENV BUILD=${mark}`],
+        join(theLab().folder, 'image.tar'),
+        'app',
+      ])
+    const run = (...options: string[]) =>
+      typedIn(work, node('podman'), ['run', ...options, '--image', 'app', '--', 'sh', '-c', 'echo $BUILD'])
+    await build('podman', 'new')
+    const alone = await run()
+    expect([alone.out, alone.err]).toEqual(['new\n', expect.not.stringContaining('docker')])
+
+    await build('docker', 'old')
+    const stale = await run()
+    expect(stale.out).toBe('old\n')
+    expect(stale.err).toContain(
+      '`podman save app | populi run --no-project --on docker -- docker load` sends yours',
+    )
+
+    await theLab().asAccount(['sh', '-c', 'podman save app | docker load'])
+    const sent = await run()
+    expect([sent.out, sent.err]).toEqual(['new\n', expect.not.stringContaining('sends yours')])
   })
 
   it('a CDI file that is too new fails once on each worker, and an older one beside it works, also under WSL', async () => {

@@ -32,6 +32,12 @@ export const HEALTH_PROBLEM_ERRORS = {
     1,
     'if {node} is a virtual machine, write `clock = "unreliable"` below [lease] in its populi.toml, so that this holds from each start; then restart the node there',
   ),
+  'problem.server_down': entry(
+    'the server {name} {fault}',
+    503,
+    1,
+    '`populi logs {taskId}` shows its output, and `populi restart {taskId}` starts it with the code as it is now',
+  ),
   'problem.schedule_failing': entry(
     'the schedule {name} {result}',
     503,

@@ -57,6 +57,24 @@ export const TASK_ERRORS = {
     4,
     '`populi run --everywhere -- COMMAND` runs a separate copy on each machine. For one task on several, stop the node with `populi down`, and start it with `populi up --groups`; in populi.toml, that is `groups = true` under `[placement]`',
   ),
+  'task.no_server': entry(
+    'task {taskId} was not submitted with `--restart always`',
+    409,
+    4,
+    '`populi retry {taskId}` repeats it when it has ended',
+  ),
+  'task.old_server': entry(
+    'the data of task {taskId} cannot stay in place, because a guest or a node before version 0.5 has started it',
+    409,
+    4,
+    '`populi cancel {taskId}` and `populi retry {taskId}` carry its files over, but not the volumes of an image',
+  ),
+  'task.server_runs': entry(
+    'the server of task {taskId} still uses this data',
+    409,
+    4,
+    '`populi cancel {taskId}` ends it',
+  ),
   'task.restart_needs_node': entry(
     '`--restart always` needs `--on`, because the folder and volumes of the task stay on one machine',
     400,

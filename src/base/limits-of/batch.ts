@@ -12,6 +12,14 @@ export const BATCH_LIMITS = {
   restartPauseMsMin: 1000,
   /** The longest pause of `--restart always`. After a run of this length, the pause is the shortest again. */
   restartPauseMsMax: 300_000,
+  /** After this many early ends in a row, a server is listed as a problem. */
+  serverLoopEnds: 3,
+  /** A server in a crash loop counts as up again when it has run this long, and twice as long as before its last end. */
+  serverProvenMsMin: 30_000,
+  /** A server that waits or is out of reach for this long is listed as a problem. A reboot is shorter. */
+  serverDownMsMin: 180_000,
+  /** Servers of one machine that are listed as down. Further ones follow when these are up. */
+  downServersMax: 16,
   /** Tasks with `--restart always` whose folders and volumes one worker keeps. Further ones wait. */
   restartingTasksMax: 256,
   /** Tasks that one task can wait for: as many as a node can have unfinished. More are refused. */

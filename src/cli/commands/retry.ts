@@ -58,7 +58,9 @@ export function addRetryCommand(cli: Cli, program: Command): void {
             old ? listMissingFiles(old, cli.io.now()) : [],
             sent ? listUploadNotices(sent, inside) : [],
             differences.flatMap((difference) => notice('task.retry_differs', { difference })),
-            old?.folder?.home?.state === 'home' && (isFresh || old.restartsAlways) && !cli.json
+            old?.folder?.home?.state === 'home' &&
+            (isFresh || (old.restartsAlways && !old.server)) &&
+            !cli.json
               ? listFileNotices(isFresh ? old : { ...old, folder: { ...old.folder, home: undefined } })
               : [],
           ].flat(),

@@ -82,9 +82,9 @@ const hasOwnLine = ({ code, node }: ProblemBannerView, { nodeId, gpusWithheld }:
   ['warning', 'clock.apart', 'authority.no_leader'].includes(code) ||
   (node === nodeId && gpusWithheld.some(({ reason }) => reason === code))
 
-function problemText({ node, subject, fault, remedy }: ProblemBannerView): string {
+function problemText({ node, subject, fault, errorLine, remedy }: ProblemBannerView): string {
   const about = [node, subject].filter((part) => part !== undefined).join(', ')
-  return `${about === '' ? '' : `${about}: `}${fault}${remedy === undefined ? '' : `; ${remedy}`}`
+  return `${about === '' ? '' : `${about}: `}${fault}${errorLine ? ` (${errorLine})` : ''}${remedy === undefined ? '' : `; ${remedy}`}`
 }
 
 const NOWHERE =

@@ -1,11 +1,11 @@
 import type { Command } from 'commander'
 import {
   CodedError,
+  isServer,
   type Notice,
   neverRestarts,
   notice,
   reservationOf,
-  restartsAlways,
   type TaskId,
 } from '../../base/index.ts'
 import { findControlSocket, type RunRequest, type TaskView, toJson } from '../../node/control/index.ts'
@@ -35,7 +35,7 @@ function keeperText(task: TaskView, request: RunRequest): string | undefined {
 }
 
 const repeats = ({ retries = 0, folder, demand }: RunRequest): boolean =>
-  retries > 0 || folder?.checkpoint !== undefined || restartsAlways(demand?.resources)
+  retries > 0 || folder?.checkpoint !== undefined || isServer(demand?.resources)
 
 /** Tells the user which machines must stay on, for a task that was not handed over to another machine. */
 function needText(task: TaskView, request: RunRequest): string | undefined {
@@ -175,7 +175,7 @@ export function addSubmitCommand(cli: Cli, program: Command): void {
               reader: hasInput ? 'a submitted command gets' : undefined,
               advice: 'put it into a file, or use `populi run`',
             }),
-            restartsAlways(resources) && resources?.image !== undefined
+            isServer(resources) && resources?.image !== undefined && task.server === undefined
               ? notice('task.volumes_deleted', {})
               : [],
           ].flat(),

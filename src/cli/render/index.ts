@@ -1,7 +1,7 @@
 /** cli/render: text formatting shared by the web page and the CLI. It also runs in a browser, so it uses no Node.js APIs. */
 
 export { describeEventType } from './event.ts'
-export { listFileNotices } from './file-notices.ts'
+export { listFileNotices, listUploadNotices } from './file-notices.ts'
 export {
   findWaitingResults,
   formatCopySummary,

@@ -4,7 +4,7 @@ import { constants } from 'node:os'
 import { stripVTControlCharacters } from 'node:util'
 import { z } from 'zod'
 import { CodedError, formatSize, LIMITS } from '../../base/index.ts'
-import type { ResolvedImage } from '../execution.ts'
+import type { ImageBuild, ResolvedImage } from '../execution.ts'
 import { qualifyImageName } from './arguments.ts'
 import type { EngineName } from './engine.ts'
 
@@ -150,6 +150,16 @@ const configSchema = z
     StopSignal: z.string().nullish(),
   })
   .nullable()
+
+export const IMAGE_BUILD_FORMAT = '--format=[{{json .Created}},{{json .RepoTags}},{{json .RepoDigests}}]'
+
+/** The time of a build survives `save` and `load`, unlike its id. podman names its builds `localhost/…`, and Docker gives them no digest. */
+export function parseImageBuild(engine: ImageBuild['engine'], stdout: string): ImageBuild {
+  const [created, tags, digests] = z.tuple([z.coerce.date(), words, words]).parse(JSON.parse(stdout))
+  const isBuiltHere =
+    engine === 'podman' ? !!tags?.some((tag) => tag.startsWith('localhost/')) : !digests?.length
+  return { engine, createdUnixMs: Math.max(0, created.getTime()), isBuiltHere }
+}
 
 export const IMAGE_INSPECT_FORMAT = '--format={{.Id}} {{json .Config}}'
 

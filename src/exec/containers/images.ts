@@ -1,11 +1,12 @@
 /** Finds images, and pulls those that are missing. Tasks that need the same image share one pull. */
 
 import { randomUUID } from 'node:crypto'
-import { CodedError, type ExecutionId, LIMITS } from '../../base/index.ts'
+import { CodedError, type ExecutionId, LIMITS, tryOrUndefined } from '../../base/index.ts'
 import { isWsl } from '../../os/index.ts'
 import {
   type Execution,
   type ExecutionSpec,
+  type ImageBuild,
   type ImageRequest,
   NO_DEADLINE,
   type OutputReader,
@@ -15,9 +16,11 @@ import { qualifyImageName } from './arguments.ts'
 import type { ContainerEngine, EngineCliRunner } from './engine.ts'
 import {
   extractEngineError,
+  IMAGE_BUILD_FORMAT,
   IMAGE_INSPECT_FORMAT,
   isUnknownImage,
   PullProgress,
+  parseImageBuild,
   parseImageInspection,
   parsePullError,
 } from './engine-output.ts'
@@ -63,6 +66,10 @@ export class ContainerImagePuller {
     this.init = init
   }
 
+  get node(): string {
+    return this.init.node
+  }
+
   /** Pulls the image if it is missing. @param report gets progress lines, starting with an empty one. @throws CodedError */
   async fetch(request: ImageRequest, report: Report, signal: AbortSignal): Promise<ResolvedImage> {
     const { image, alwaysPulls, hasNvidiaGpus } = request
@@ -81,15 +88,41 @@ export class ContainerImagePuller {
     return pulled
   }
 
-  /** An image that podman has built as `app` arrives in Docker as `localhost/app`. */
+  /** When an image in the engine's store was built, and whether it comes from no registry. */
+  async findBuild(image: string, engine = this.init.engine()): Promise<ImageBuild | undefined> {
+    const isQualified = qualifyImageName(image) === image && !image.startsWith('localhost/')
+    if (engine === undefined || isQualified) return undefined
+    return await this.findNewestBuild(engine, image)
+  }
+
+  /** An image that podman has built as `app` arrives in Docker as `localhost/app`, beside an older `app`. */
+  private async findNewestBuild(
+    engine: ContainerEngine,
+    image: string,
+  ): Promise<(ImageBuild & { readonly name: string }) | undefined> {
+    const names = engine.name === 'docker' ? [image, `localhost/${image}`] : [image]
+    const builds = await Promise.all(
+      names.map(async (name) => {
+        const argv = [engine.path, 'image', 'inspect', IMAGE_BUILD_FORMAT, name] as const
+        const { isOk, stdout } = await this.init.call(argv, LIMITS.enginePrepareMsMax)
+        const build = isOk ? tryOrUndefined(() => parseImageBuild(engine.name, stdout)) : undefined
+        return build ? { ...build, name } : []
+      }),
+    )
+    return builds.flat().sort((one, other) => other.createdUnixMs - one.createdUnixMs)[0]
+  }
+
   private async findLocal(
     engine: ContainerEngine,
     image: string,
     signal: AbortSignal,
   ): Promise<ResolvedImage | undefined> {
-    const found = await this.inspect(engine, image, signal)
-    if (found !== undefined || engine.name === 'podman' || qualifyImageName(image) === image) return found
-    return this.inspect(engine, `localhost/${image}`, signal)
+    const isRenamed = engine.name === 'docker' && qualifyImageName(image) !== image
+    return this.inspect(
+      engine,
+      (isRenamed && (await this.findNewestBuild(engine, image))?.name) || image,
+      signal,
+    )
   }
 
   private async inspect(

@@ -25,7 +25,7 @@ import type { OverviewView, RecapEntry, TaskFailure } from '../overview/spec.ts'
 
 /**
  * The rights that a browser can have. All may `see` the overview. `output` includes a task's command and history, `stop` includes
- * rerunning, holding and reordering tasks, and `drain` includes making this machine refuse other machines' tasks.
+ * rerunning, holding and reordering tasks and running or pausing schedules, and `drain` includes making this machine refuse other machines' tasks.
  */
 export const DASHBOARD_RIGHTS = ['see', 'artifacts', 'stop', 'output', 'drain', 'files'] as const
 export type DashboardRight = (typeof DASHBOARD_RIGHTS)[number]
@@ -121,7 +121,10 @@ export interface DashboardApi {
     asks: { backAfterMs?: number }
     gets: {
       view: OverviewView
-      may: Record<Exclude<DashboardRight, 'see'> | 'stopAny' | 'runAgain' | 'stopLending', boolean>
+      may: Record<
+        Exclude<DashboardRight, 'see'> | 'stopAny' | 'runAgain' | 'stopLending' | 'schedules',
+        boolean
+      >
     }
   }
   artifacts: { asks: { taskId: string }; gets: ArtifactsView }
@@ -162,7 +165,8 @@ export interface DashboardApi {
   }
   /** `node` names the task's submitter, if the request must go to another machine. */
   stop: { asks: { taskId: string; node: string | undefined }; gets: object }
-  retry: { asks: { taskId: string; onlyFailed: boolean }; gets: { taskId: string } }
+  retry: { asks: { taskId: string; onlyFailed: boolean; replaces?: boolean }; gets: { taskId: string } }
+  schedule: { asks: { name: string; does: 'run' | 'pause' | 'resume' }; gets: object }
   steer: { asks: SteerRequest & { taskId: string }; gets: object }
   drain: { asks: { node: string; on: boolean }; gets: OrderView }
   'stop-lending': { asks: object; gets: { lends: boolean; because: readonly string[] } }

@@ -72,7 +72,14 @@ export const storedFilesViewSchema = z.lazy(() =>
     node: nodeIdField,
     /** Copies of folders in which commands run. */
     copies: list(
-      z.object({ name: text, of: optional(nodeIdField), ...size, unusedMs: count, isTaken: z.boolean() }),
+      z.object({
+        name: text,
+        of: optional(nodeIdField),
+        ...size,
+        unusedMs: count,
+        isTaken: z.boolean(),
+        isOfServer: optional(z.boolean()),
+      }),
     ),
     /** Results that their submitter has not downloaded yet. */
     results: list(

@@ -121,6 +121,7 @@ async function describeFailure(
   return {
     kind: 'failed',
     taskId,
+    ...(task.schedule && { schedule: task.schedule }),
     text: `${nameOfTask(task)}${node ? ` on ${node}` : ''}, ${when}: ${how}${often}`,
     errorLine: cause?.trim(),
     commands: [

@@ -65,6 +65,8 @@ const taskShape = {
   leaseId: absent(leaseIdField),
   /** The machine on which the user created the task. Set only if the task was handed over to a keeper. */
   typedOn: optional(nodeIdField),
+  /** The schedule that has started the task. */
+  schedule: optional(text),
   /** The reason code for the task's current state. */
   reason: absent(text),
   /** The status of the task, in the words of `populi explain`. */
@@ -158,6 +160,7 @@ export interface RecapEntry {
   readonly text: string
   /** Set if the entry is about one task. */
   readonly taskId?: string | undefined
+  readonly schedule?: string | undefined
   readonly errorLine?: string | undefined
   /** What to type next, without the leading `populi`. */
   readonly commands: readonly string[]

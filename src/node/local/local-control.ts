@@ -480,7 +480,8 @@ export class CoreControlHandlers implements CoreHandlers {
     return buildMeshGpuViews(node.membership.members(), gpus.facts)
   }
 
-  async run(request: RunRequest, reader: EventCallback<RunEvent>, signal: AbortSignal): Promise<void> {
+  async run(given: RunRequest, reader: EventCallback<RunEvent>, signal: AbortSignal): Promise<void> {
+    const request = await this.prepared(given)
     const isSpooled = (request.folder ?? request.array ?? request.machines) !== undefined
     const restorer = request.unmaskedStdout ? new SecretRestorer(isSpooled) : undefined
     const report = restorer ? restoreStdout(restorer, reader) : reader
@@ -531,8 +532,16 @@ export class CoreControlHandlers implements CoreHandlers {
 
   readonly stop = (): void => this.init.stop()
 
-  async submit(asked: RunRequest): Promise<TaskView> {
+  private async prepared(given: RunRequest): Promise<RunRequest> {
+    let request = given
+    if (given.typedOn === undefined)
+      for (const prepare of this.init.node.hooks.all('prepare')) request = await prepare(request)
+    return request
+  }
+
+  async submit(given: RunRequest): Promise<TaskView> {
     const { hooks, submitter } = this.init.node
+    const asked = await this.prepared(given)
     const tasks = asked.retryOf ? [...submitter.records(), ...(hooks.one('handedTasks')?.() ?? [])] : []
     const after = findRetriedDependencies(asked, tasks)
     const request = after.length === 0 ? asked : { ...asked, after }

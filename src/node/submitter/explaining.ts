@@ -57,7 +57,7 @@ export function describeTaskState(record: TaskRecord): string {
         return `was stopped, and the next request for ${record.model} starts it again`
       return record.replacedBy === undefined
         ? 'was cancelled by its owner'
-        : 'was replaced by a newer task of its session'
+        : `was replaced by ${record.demand.session === undefined ? `task ${record.replacedBy}` : 'a newer task of its session'}`
     default:
       return unreachable(state)
   }

@@ -9,6 +9,7 @@ import {
 } from '../../placement/index.ts'
 import {
   asksForResources,
+  commandOf,
   type FallbackPolicy,
   functionCallOf,
   hasSecrets,
@@ -49,12 +50,14 @@ function movesOf(about: PlacementFields): PlacementTask['moves'] {
 export function buildPlacementTask(about: PlacementFields): PlacementTask {
   const { taskId, returnsTo, on = returnsTo, work, demand, group, typedOn, isFiller } = about
   const { resources = {} } = demand
+  const imageOn = commandOf(work)?.image_build?.on
   return {
     id: taskId,
     on: on === undefined ? undefined : nodeId(on),
     group,
     ...(typedOn && { typedOn }),
     ...(isFiller && { isFiller }),
+    ...(imageOn?.length && { imageOn }),
     function: functionCallOf(work)?.name,
     workType: workTypeOf(demand),
     ...(demand.adminsOnly && { adminsOnly: true }),

@@ -1,5 +1,5 @@
 /** `populi retry`: the request for a new task with the command and options of one that has ended. */
-import { CodedError, LAUNCHER_TOKEN_VARIABLE, pickLauncherFields } from '../../base/index.ts'
+import { CodedError, LAUNCHER_TOKEN_VARIABLE, pickLauncherFields, serverKeyOf } from '../../base/index.ts'
 import { collapseToRanges, expandRanges } from '../../base/values/index.ts'
 import {
   type Command,
@@ -17,14 +17,15 @@ import type { RetryRequest, RunRequest, TaskView } from '../control/views/task-v
  */
 export function buildRetryRequest(
   record: TaskRecord,
-  { onlyFailed, secretValues }: RetryRequest,
+  { onlyFailed, replaces, secretValues }: RetryRequest,
 ): RunRequest {
   const { taskId, array, group, name, on, demand, retries, folder } = record
   const fallback = record.mayBind === true && record.fallback !== 'wait' ? undefined : record.fallback
   const refused = (why: string): CodedError => new CodedError('task.no_retry', { taskId, why })
   const command = commandOf(record.work)
   if (command === undefined) throw refused('it is a call of a function')
-  const blocker = blockerOf(record, command)
+  const isReplaced = replaces === true && serverKeyOf(demand.resources) !== undefined
+  const blocker = isReplaced ? undefined : blockerOf(record, command)
   if (blocker !== undefined) throw refused(blocker)
   if (onlyFailed && record.state === 'completed') throw refused('it has completed')
   const { argv, cwd, env, timeout_ms: timeoutMs, files } = command
@@ -42,7 +43,7 @@ export function buildRetryRequest(
     fallback,
     ...(Object.keys(secrets).length > 0 && { secrets, secretValues }),
     ...pickLauncherFields(group),
-    keeper: record.keeper,
+    keeper: isReplaced && record.endedUnixMs === undefined ? 'here' : record.keeper,
     ...(group && { machines: group.size, on: group.on?.join(',') }),
     ...(record.typedOn && { typedOn: record.typedOn }),
     ...(files?.owner && { copyOf: { owner: files.owner, workspace: files.workspace } }),

@@ -6,9 +6,10 @@
 import {
   CodedError,
   EMPTY_RECEIPT,
+  isServer,
   LIMITS,
   type Receipt,
-  restartsAlways,
+  serverKeyOf,
   toCodedError,
 } from '../../base/index.ts'
 import {
@@ -42,6 +43,9 @@ const hasUncountedFiles = (record: TaskRecord): boolean =>
   isFinal(record.state) &&
   record.folder !== undefined &&
   record.outcome?.files === undefined
+
+/** The data of a server with a key never waits for a download: it stays on its machine, and a download is a copy. */
+const keepsData = ({ demand }: TaskRecord): boolean => serverKeyOf(demand.resources) !== undefined
 
 export class ResultDownload {
   private readonly init: ResultDownloadInit
@@ -131,8 +135,8 @@ export class ResultDownload {
    */
   async get(attempt?: number): Promise<DownloadState | undefined> {
     const { state, attempt: newest, folder, demand } = this.init.record()
-    const isInUse = restartsAlways(demand.resources)
-      ? newest !== undefined && !isFinal(state)
+    const isInUse = isServer(demand.resources)
+      ? newest !== undefined && (!isFinal(state) || keepsData(this.init.record()))
       : state === 'running' && (attempt ?? newest?.number) === newest?.number
     if (isInUse && folder !== undefined) return (await this.soFar()) ?? buildDownloadState({ state: 'home' })
     const meant = this.selectAttempt(attempt)
@@ -151,16 +155,17 @@ export class ResultDownload {
       await this.getSilent(last.number)
   }
 
-  /** Downloads the files of a task with `--restart always`, which are its data. A failure is stored in the task's record. */
+  /** Downloads the data of a server without a key, which its retry uploads again. A failure is stored in the task's record. */
   async getServerFiles(): Promise<void> {
     const record = this.init.record()
-    if (!hasEndlessAttempts(record) || record.folder?.home?.state === 'home') return
+    if (!hasEndlessAttempts(record) || keepsData(record) || record.folder?.home?.state === 'home') return
     await this.try(true)
   }
 
   /** Deletes the files at the worker. @throws CodedError `task.files_absent`, `net.*` */
   async drop(attempt?: number): Promise<undefined> {
     const { context, record, told } = this.init
+    if (keepsData(record())) return void (await context.resultDownloads().dropServerData(record()))
     const meant = this.selectAttempt(attempt)
     if (meant === undefined) throw this.noFilesError(attempt)
     const earlier = meant === 'result' ? undefined : meant
@@ -261,6 +266,8 @@ export class ResultDownload {
     if (record().outcome?.files === undefined && !hasUncountedFiles(record())) return
     const { files: count = 0, bytes = 0 } = record().outcome?.files ?? {}
     const state = chooseStateWithoutDownload(record(), isAsked)
+    if (keepsData(record()) && (state !== undefined || record().replacedBy !== undefined))
+      return told(buildDownloadState({ state: 'home' }))
     const isTooLarge =
       state === 'kept' && record().outcome?.files !== undefined && record().outcome?.cause !== 'cancelled'
     if (state !== undefined && !isTooLarge) return told(buildDownloadState({ state, files: count, bytes }))

@@ -69,6 +69,8 @@ export interface ResultDownloadService {
   ended(record: TaskRecord): void
   /** Deletes the result files on the worker. @throws CodedError */
   drop(record: TaskRecord, of?: EarlierAttempt): Promise<void>
+  /** Deletes the copy and the volumes of a server with a key. @throws CodedError `task.server_runs`, … */
+  dropServerData(record: TaskRecord): Promise<void>
   /** Lets the worker of an earlier attempt delete that attempt's files. */
   release(record: TaskRecord, of: EarlierAttempt): void
   /** Called after the download, so that the worker and this node can discard their stored copies. */
@@ -160,6 +162,7 @@ export const NO_RESULT_DOWNLOADS: ResultDownloadService = {
   bringCheckpoints: async () => undefined,
   ended: () => undefined,
   drop: async () => undefined,
+  dropServerData: async () => undefined,
   release: () => undefined,
   later: () => undefined,
   rescan: async () => undefined,

@@ -10,6 +10,7 @@ import {
   reservationOf,
   resourcesSchema,
   type ScopeKey,
+  serverKeyOf,
   type TaskId,
   toCodedError,
 } from '../../base/index.ts'
@@ -163,13 +164,19 @@ export class Submitter {
     this.checkSessionGpus(request)
     const work = buildTaskWork(request)
     const batch = buildBatchTaskFields(request)
+    const replaced = this.listServersWithKey(serverKeyOf(demand.resources))
+    const after = [
+      ...(batch.after ?? []),
+      ...replaced.map(({ task }) => ({ taskId: task.taskId, anyEnd: true })),
+    ]
     const task = { work, name, on, demand, attached, fallback, mayBind, traceparent, deadlineUnixMs, names }
-    return this.submitWork(
+    const submission = this.submitWork(
       {
         ...task,
         ...(typedOn ? { typedOn } : request.keeper && { keeper: 'here' as const }),
         ...(model && { model }),
         ...batch,
+        ...(replaced.length > 0 && { after }),
         ...buildGroupTaskFields(request),
         folder: folder && {
           path: folder.path,
@@ -183,6 +190,19 @@ export class Submitter {
       },
       reader,
     )
+    // A server stops only when its successor is on disk.
+    for (const older of replaced)
+      void submission.accepted.then(() =>
+        older.handle({ type: 'cancel-requested', replacedBy: submission.task.taskId }),
+      )
+    return submission
+  }
+
+  /** The unfinished tasks of a server. */
+  listServersWithKey(key: string | undefined): readonly Submission[] {
+    return key === undefined
+      ? []
+      : this.unfinished().filter(({ task }) => serverKeyOf(task.record.demand.resources) === key)
   }
 
   /** Enforces the GPU quota of a session. Queued tasks count too, because they start without another check. */

@@ -1,4 +1,4 @@
-import { pickLauncherFields, restartsAlways } from '../../base/index.ts'
+import { isServer, pickLauncherFields, serverKeyOf } from '../../base/index.ts'
 import {
   attemptLabel,
   cancelLatencyMs,
@@ -44,7 +44,10 @@ export function buildTaskView(record: TaskRecord): TaskView {
       ...(record.on !== undefined && { queuedFor: record.on }),
       ...(record.isHeld && { isHeld: true }),
     }),
-    ...(restartsAlways(record.demand.resources) && { restartsAlways: true }),
+    ...(isServer(record.demand.resources) && {
+      restartsAlways: true,
+      server: serverKeyOf(record.demand.resources),
+    }),
     node: attempt?.nodeId,
     ...(record.group && {
       members: record.group.members.map(({ taskId, nodeId: node }) => ({ taskId, node })),

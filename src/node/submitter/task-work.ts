@@ -28,6 +28,7 @@ export function buildTaskWork(
     | 'timeoutMs'
     | 'input'
     | 'isConnection'
+    | 'imageBuild'
     | 'terminal'
     | 'inside'
     | 'folder'
@@ -49,6 +50,7 @@ export function buildTaskWork(
     ...(request.timeoutMs === undefined ? {} : { timeout_ms: request.timeoutMs }),
     ...(request.input === true ? { input: true } : {}),
     ...(request.isConnection === true && { connection: true }),
+    ...(request.imageBuild && { image_build: request.imageBuild }),
     ...(request.terminal === undefined ? {} : { terminal: request.terminal }),
     ...(request.inside === undefined ? {} : { inside: request.inside }),
     ...(request.folder === undefined

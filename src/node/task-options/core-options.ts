@@ -410,7 +410,7 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
   },
   {
     flag: '--restart <policy>',
-    help: '`always` starts the command again whenever it ends or its machine restarts, with its folder and volumes, until the task is cancelled, and needs --on; with `never`, a command that was interrupted fails instead of starting again',
+    help: '`always` starts the command again whenever it ends or its machine restarts, with its data, until the task is cancelled, and needs --on; with `never`, a command that was interrupted fails instead of starting again',
     field: 'demand.resources.extra.restart',
     entries: ['submit', 'schedule'],
     choices: ['always', 'never'],

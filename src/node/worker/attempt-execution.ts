@@ -49,6 +49,7 @@ import {
   buildFunctionSpec,
   executionIdOf,
   formatEnvOverrideNotices,
+  formatOtherBuildWarning,
   formatOutcomeError,
   formatSetupOrderWarning,
   listPathMounts,
@@ -194,6 +195,9 @@ export class AttemptExecution {
     const hasNvidiaGpus = Boolean(devices.environmentOf(executionIdOf(record))['CUDA_VISIBLE_DEVICES'])
     const request = { image, alwaysPulls: extra?.['pull'] === true, hasNvidiaGpus }
     const resolved = await images.fetch(request, this.init.onPull, signal)
+    const own = record.work && commandOf(record.work)?.image_build
+    const used = own && (await images.findBuild(image, resolved.engine))
+    if (own && used) this.notices += formatOtherBuildWarning(image, own, used, images.node)
     if (usesImageDefaults(record.resources)) {
       this.notices += await images.checkUser(resolved, isGuest?.(record.submitter) === true, signal)
       this.notices += formatSetupOrderWarning(
@@ -481,6 +485,7 @@ export class AttemptExecution {
         image,
         context.devices.environmentOf(executionIdOf(owner)),
         context.devices.deviceFilesOf?.(executionIdOf(owner)),
+        context.isGuest?.(record.submitter),
       ),
     }
   }

@@ -2,7 +2,7 @@
  * The folder of an attempt. It is copied here before the command starts, while the lease is held and renewed. Once the command has
  * provably terminated, the files that it created or changed are stored for the submitter.
  */
-import { type CodedError, restartsAlways, toCodedError } from '../../base/index.ts'
+import { type CodedError, isServer, toCodedError } from '../../base/index.ts'
 import {
   type FilesProgress,
   type OfferRecord,
@@ -122,7 +122,7 @@ export class AttemptFiles {
   /** With `--restart always`, the copy stays as it is unless it is certain that no attempt follows. */
   private isKeptAfter({ cause }: Outcome): boolean {
     const isLast = cause === 'cancelled' && (this.stopped === 'cancelled' || this.stopped === 'deadline')
-    return restartsAlways(this.init.record.resources) && !isLast
+    return isServer(this.init.record.resources) && !isLast
   }
 
   private async withFiles(outcome: Outcome): Promise<Outcome> {
@@ -148,7 +148,7 @@ export class AttemptFiles {
   /** Stores the files of an interrupted command for the user to download, and frees the folder's copy for the next command. */
   async recover(exitCode?: number): Promise<Outcome['files']> {
     const { context, record } = this.init
-    if (restartsAlways(record.resources)) return undefined
+    if (isServer(record.resources)) return undefined
     try {
       const files = await context
         .files()

@@ -7,16 +7,17 @@ import {
   formatNoticeLines,
   hasResourceLimits,
   imageCommandPlaceholder,
+  isServer,
   LIMITS,
   notice,
   quoteForShell,
   type Resources,
-  restartsAlways,
   type SerializedError,
+  serverKeyOf,
   usesImageDefaults,
 } from '../../base/index.ts'
-import { parsePathMount } from '../../base/values/index.ts'
-import type { DeviceFile, ResolvedImage } from '../../exec/index.ts'
+import { formatLocalTime, parsePathMount } from '../../base/values/index.ts'
+import type { DeviceFile, ImageBuild, ResolvedImage } from '../../exec/index.ts'
 import {
   type ExecutionDeadline,
   type ExecutionEnd,
@@ -100,19 +101,37 @@ export function buildContainerSpec(
   resolved: ResolvedImage | undefined,
   devices: Readonly<Record<string, string>>,
   deviceFiles?: readonly DeviceFile[],
+  isGuest = false,
 ): ExecutionSpec['container'] {
   const image = (around ?? record).resources?.image
   if (image === undefined) return undefined
+  const key = isGuest ? undefined : serverKeyOf(record.resources)
   return {
     image,
     resolved,
     usesImageDefaults: usesImageDefaults((around ?? record).resources),
     inside: around && executionIdOf(around),
-    ...(restartsAlways(record.resources) && { volumeKey: volumeKeyOf(record) }),
+    ...(isServer(record.resources) && { volumeKey: key ?? volumeKeyOf(record) }),
     gpus: devices['CUDA_VISIBLE_DEVICES']?.split(',').filter(Boolean),
     deviceFiles,
     secretNames: [...listSecretValues(record.work), ...listSecretValues(around?.work)].map(([name]) => name),
   }
+}
+
+/** @returns a line if the worker runs another build of an image than the user has. */
+export function formatOtherBuildWarning(
+  image: string,
+  own: NonNullable<Command['image_build']>,
+  used: ImageBuild,
+  node: string,
+): string {
+  if (own.created_unix_ms === used.createdUnixMs) return ''
+  const load = quoteForShell(['populi', 'run', '--no-project', '--on', node, '--', used.engine, 'load'])
+  const [here, there] = [own.created_unix_ms, used.createdUnixMs].map((ms) => formatLocalTime(ms))
+  const command = `${quoteForShell([own.engine, 'save', image])} | ${load}`
+  return notice('task.other_image', { node, image, here, there, command })
+    .map(({ text }) => `populi: ${text}\n`)
+    .join('')
 }
 
 /** With `--image-defaults`, joins entry point and arguments as an engine would, so that a setup can precede them. @throws CodedError */

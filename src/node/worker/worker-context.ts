@@ -14,6 +14,7 @@ import type {
   Execution,
   ExecutionSpec,
   FunctionSpec,
+  ImageBuild,
   ImageRequest,
   LoginShellPathCache,
   OutputReader,
@@ -47,12 +48,15 @@ export interface Executor {
 
 /** The images of this machine's container engine. */
 export interface ContainerImages {
+  /** The name of this node, for the commands in hints. */
+  readonly node: string
   /** Pulls the image if it is missing. @throws CodedError `container.*` */
   fetch(
     request: ImageRequest,
     report: (pull: ImagePullProgress) => void,
     signal: AbortSignal,
   ): Promise<ResolvedImage>
+  findBuild(image: string, engine?: ResolvedImage['engine']): Promise<ImageBuild | undefined>
   /** @returns warning lines about the named paths to mount. @throws CodedError `container.no_path` */
   checkPaths(paths: readonly string[]): Promise<string>
   /** @returns a warning line if the command cannot run as the user of the image. @throws CodedError `container.engine_failed` */

@@ -69,7 +69,9 @@ function onlyOne(typed: string, { tasks, unasked }: TaskPage): Found {
   const [task, second] = tasks
   if (task === undefined)
     throw new CodedError('task.not_found', { typed, unasked: formatUnqueriedNodes(unasked) })
-  if (second === undefined) return { task, unasked }
+  const isOneServer =
+    task.name === typed && task.server !== undefined && tasks.every(({ server }) => server === task.server)
+  if (second === undefined || isOneServer) return { task, unasked }
   const lines = tasks.map((one) => {
     const where = one.node === undefined ? '' : ` on ${one.node}`
     return `${one.taskId} (${nameOfTask(one)}, ${one.state}${where})`

@@ -60,6 +60,7 @@ const REQUIRED_RIGHTS: Readonly<Record<Name, DashboardRight>> = {
   search: 'output',
   curves: 'artifacts',
   retry: 'stop',
+  schedule: 'stop',
   artifacts: 'artifacts',
   artifact: 'artifacts',
   stop: 'stop',
@@ -79,14 +80,17 @@ const recapSchema = z.object({ sinceUnixMs: z.int().nonnegative() })
 const searchSchema = taskSchema.extend({ text: z.string().min(1) })
 const stopSchema = taskSchema.extend({ node: z.string().min(1).optional() })
 const steerSchema = taskSchema.extend(steerRequestSchema.shape)
-const retrySchema = taskSchema.extend({ onlyFailed: z.boolean() })
+const retrySchema = taskSchema.extend({ onlyFailed: z.boolean(), replaces: z.boolean().optional() })
+const scheduleSchema = z.object({ name: z.string(), does: z.enum(['run', 'pause', 'resume']) })
 const curvesSchema = z.object({ taskIds: z.array(z.string()), metric: z.string().optional() })
 const listSchema = taskQuerySchema.pick({ text: true, states: true, partOf: true, before: true })
 
 const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<DashboardApi[Call]['gets']> } = {
   look: async (asked) => {
     recordReconnection(asked)
-    return { view: await allowed(asked, 'overview').overview(), may: abilitiesOf(asked) }
+    const [view, may] = [await allowed(asked, 'overview').overview(), abilitiesOf(asked)]
+    const banners = may.output ? view.banners : view.banners.map(({ errorLine: _, ...banner }) => banner)
+    return { view: { ...view, banners }, may }
   },
   artifacts: async (asked) => {
     const id = taskId(readInput(asked, taskSchema).taskId)
@@ -169,8 +173,13 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<DashboardApi[C
     return {}
   },
   retry: async (asked) => {
-    const { taskId: id, onlyFailed } = readInput(asked, retrySchema)
-    return { taskId: (await allowed(asked, 'retry').retry(taskId(id), { onlyFailed })).taskId }
+    const { taskId: id, ...how } = readInput(asked, retrySchema)
+    return { taskId: (await allowed(asked, 'retry').retry(taskId(id), how)).taskId }
+  },
+  schedule: async (asked) => {
+    const { name, does } = readInput(asked, scheduleSchema)
+    await allowed(asked, 'schedules').schedules(does === 'run' ? { name, does, env: {} } : { name, does })
+    return {}
   },
   steer: async (asked) => {
     const { taskId: id, ...change } = readInput(asked, steerSchema)
@@ -210,6 +219,7 @@ function abilitiesOf({ browser, rights }: Asked): DashboardApi['look']['gets']['
     stop: may('stop', 'cancel'),
     stopAny: may('stop', 'cancelAt'),
     runAgain: may('stop', 'retry'),
+    schedules: may('stop', 'schedules'),
     drain: may('drain', 'order'),
     stopLending: may('drain', 'lend'),
   }

@@ -56,6 +56,26 @@ export function StopTaskButton({
   return <ActionButton scene={scene} label="Stop" of={name} question={question} run={run} />
 }
 
+export function RestartButton({
+  taskId,
+  name,
+  scene,
+}: {
+  taskId: string
+  name: string
+  scene: DashboardContext
+}): VNode | null {
+  if (!scene.may.runAgain) return null
+  const run = (): Promise<string> =>
+    callAndDescribeResult(
+      'retry',
+      { taskId, onlyFailed: false, replaces: true },
+      (made) => `It starts again as task ${made.taskId}.`,
+    )
+  const question = `Start ${name} again? Its data stays.`
+  return <ActionButton scene={scene} label="Restart" of={name} question={question} run={run} isHarmless />
+}
+
 export function DrainButton({ machine, scene }: MachineProps): VNode | null {
   if (!scene.may.drain) return null
   const { nodeId: node, orders } = machine

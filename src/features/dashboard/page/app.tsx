@@ -81,7 +81,11 @@ function Mesh({ state, failure, heardAt }: MeshProps): VNode {
         ) : (
           <LazyViewLoader>
             {({ AllTasks, Schedules, Models }) =>
-              ({ Tasks: <AllTasks scene={scene} />, Schedules: <Schedules />, Models: <Models /> })[shownView]
+              ({
+                Tasks: <AllTasks scene={scene} />,
+                Schedules: <Schedules scene={scene} />,
+                Models: <Models />,
+              })[shownView]
             }
           </LazyViewLoader>
         )}
@@ -127,26 +131,42 @@ function Navigation({ current }: { current: string }): VNode {
 
 function Overview({ filter, scene }: { filter: string; scene: DashboardContext }): VNode {
   const { machines, running, waiting, ended } = filterOverview(scene.view, filter)
+  // A server or schedule with a problem stands only there.
+  const isShown = ({
+    taskId,
+    schedule,
+  }: {
+    taskId?: string | undefined
+    schedule?: string | undefined
+  }): boolean =>
+    !scene.view.banners.some(
+      (one) => (taskId && one.taskId === taskId) || (schedule && one.schedule === schedule),
+    )
   const more = machines.reduce((sum, { moreTasks }) => sum + moreTasks, 0)
   const none = (text: string): string => (filter === '' ? text : 'No task matches.')
   return (
     <>
-      {filter === '' && <Recap time={scene.time} />}
-      <ProblemBanners banners={scene.view.banners} />
+      <ProblemBanners banners={scene.view.banners} scene={scene} />
       <Machines machines={machines} scene={scene} />
+      {filter === '' && <Recap time={scene.time} isShown={isShown} />}
       <Tasks
         title="Running"
         tasks={running}
         none={none('Nothing runs. `populi submit -- COMMAND` starts a task.')}
         scene={scene}
       />
-      <Tasks title="Waiting, and why" tasks={waiting} none={none('Nothing waits.')} scene={scene} />
+      <Tasks
+        title="Waiting, and why"
+        tasks={waiting.filter(isShown)}
+        none={none('Nothing waits.')}
+        scene={scene}
+      />
       {more > 0 && (
         <p class="wide dim">
           <a href="#view=tasks">And {formatCountWithNoun(more, 'task')} more</a>
         </p>
       )}
-      <Tasks isWide title="Ended" tasks={ended} scene={scene} />
+      <Tasks isWide title="Ended" tasks={ended.filter(isShown)} scene={scene} />
     </>
   )
 }

@@ -3,16 +3,25 @@
 import type { VNode } from 'preact'
 import { capitalizeFirst, formatErrorSentences, shortenGpuName } from '../../../cli/render/index.ts'
 import type { ProblemBannerView } from '../../../node/control/index.ts'
+import { RestartButton } from './actions.tsx'
 import type { PageCallFailure } from './calls.ts'
 import { buildDialogLink } from './live.ts'
 import { TextWithCode } from './parts.tsx'
+import type { DashboardContext } from './scene.ts'
+import { NamedScheduleControls } from './schedules.tsx'
 
 /** How many banners are shown before the rest are collapsed. More would push the machine list off the screen. */
 const UNFOLDED_MAX = 3
 
-export function ProblemBanners({ banners }: { banners: readonly ProblemBannerView[] }): VNode | null {
+export function ProblemBanners({
+  banners,
+  scene,
+}: {
+  banners: readonly ProblemBannerView[]
+  scene: DashboardContext
+}): VNode | null {
   if (banners.length === 0) return null
-  const all = banners.map((banner, at) => <Banner key={at} {...banner} />)
+  const all = banners.map((banner, at) => <Banner key={at} banner={banner} scene={scene} />)
   return (
     <section aria-label="What is wrong" class="wide">
       {all.slice(0, UNFOLDED_MAX)}
@@ -26,7 +35,8 @@ export function ProblemBanners({ banners }: { banners: readonly ProblemBannerVie
   )
 }
 
-function Banner({ node, subject, fault, remedy }: ProblemBannerView): VNode {
+function Banner({ banner, scene }: { banner: ProblemBannerView; scene: DashboardContext }): VNode {
+  const { node, subject, fault, remedy, schedule, taskId, errorLine } = banner
   return (
     <div class="banner yellow">
       <p>
@@ -35,9 +45,18 @@ function Banner({ node, subject, fault, remedy }: ProblemBannerView): VNode {
         {(node ?? subject) !== undefined && ': '}
         <TextWithCode text={fault} />
       </p>
-      {remedy !== undefined && (
+      {errorLine !== undefined && <samp>{errorLine}</samp>}
+      {schedule !== undefined && <NamedScheduleControls name={schedule} scene={scene} />}
+      {taskId !== undefined && (
+        <div class="controls">
+          <a href={buildDialogLink('task', taskId)}>Details and output</a>
+          <RestartButton taskId={taskId} name="this server" scene={scene} />
+        </div>
+      )}
+      {(schedule ?? taskId) === undefined && (
         <p class="dim">
-          <TextWithCode text={`${capitalizeFirst(remedy)}.`} />
+          {remedy !== undefined && <TextWithCode text={`${capitalizeFirst(remedy)}. `} />}
+          {node === undefined && <a href={buildDialogLink('machine', scene.view.node)}>Events</a>}
         </p>
       )}
     </div>

@@ -3,6 +3,7 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { RECAP_COLOURS } from '../../overview/render/index.ts'
+import type { RecapEntry } from '../../overview/spec.ts'
 import { CallFailureBanner } from './banners.tsx'
 import { BACKGROUND_POLLING, buildDialogLink, usePolledCall } from './live.ts'
 
@@ -22,7 +23,13 @@ function moveSeenMark(move: (storedUnixMs: number | undefined) => number): numbe
   }
 }
 
-export function Recap({ time }: { time: number }): VNode | null {
+export function Recap({
+  time,
+  isShown,
+}: {
+  time: number
+  isShown: (entry: RecapEntry) => boolean
+}): VNode | null {
   const [sinceUnixMs, setSince] = useState(() =>
     moveSeenMark((stored = time - FIRST_VISIT_MS) => Math.min(time, Math.max(stored, time - UNSEEN_MS_MAX))),
   )
@@ -34,7 +41,8 @@ export function Recap({ time }: { time: number }): VNode | null {
       </div>
     )
   // The list of machines already shows which ones are away.
-  if (value === undefined || value.entries.every(({ kind }) => kind === 'missing')) return null
+  const entries = value?.entries.filter(isShown) ?? []
+  if (value === undefined || entries.every(({ kind }) => kind === 'missing')) return null
   const since = new Date(sinceUnixMs).toLocaleString(undefined, {
     weekday: 'short',
     hour: 'numeric',
@@ -44,24 +52,20 @@ export function Recap({ time }: { time: number }): VNode | null {
     <section aria-label="Recap" class="wide recap">
       <div>
         <h2>Since {since}</h2>
-        {value.entries.some(({ kind }) => kind !== 'files' && kind !== 'missing') && (
+        {entries.some(({ kind }) => kind !== 'files' && kind !== 'missing') && (
           <button type="button" onClick={() => setSince(moveSeenMark(() => value.atUnixMs))}>
             Mark as seen
           </button>
         )}
       </div>
       <ul class="card">
-        {value.entries.map(({ kind, text, taskId, errorLine, commands }, at) => (
+        {entries.map(({ kind, text, taskId, errorLine, commands }, at) => (
           <li key={at} class={RECAP_COLOURS[kind]}>
             <a href={taskId === undefined ? '#view=tasks' : buildDialogLink('task', taskId)}>
               <b>{kind}</b> {text}
             </a>
             {errorLine !== undefined && <samp>{errorLine}</samp>}
-            <p class="tags">
-              {commands.map((command) => (
-                <code key={command}>populi {command}</code>
-              ))}
-            </p>
+            {kind === 'files' && <code>populi {commands[0]}</code>}
           </li>
         ))}
       </ul>

@@ -38,17 +38,21 @@ export function collectFindings(facts: DoctorFacts): readonly Finding[] {
 const EXAMINED = /^(authority\.|clock\.|link_)/
 
 function problemFindings({ status, about }: DoctorFacts, found: readonly Finding[]): readonly Finding[] {
-  return (status.problems ?? []).flatMap(({ code, node = status.nodeId, subject, fault, remedy }) => {
-    const isFound = found.some(
-      (one) => (one.code === code && one.node === node) || fault.startsWith(one.message),
-    )
-    if (isFound || EXAMINED.test(code) || (about !== undefined && node !== about && node !== status.nodeId))
-      return []
-    // Without a separate remedy, split the text at the first semicolon: warnings have the form "message; hint".
-    const [message = '', hint = '`populi status` shows whether it lasts'] =
-      remedy === undefined ? fault.split(/; (.*)/s) : [fault, remedy]
-    return { code, node, message: subject === undefined ? message : `${subject}: ${message}`, hint }
-  })
+  return (status.problems ?? []).flatMap(
+    ({ code, node = status.nodeId, subject, fault, errorLine, remedy }) => {
+      const isFound = found.some(
+        (one) => (one.code === code && one.node === node) || fault.startsWith(one.message),
+      )
+      if (isFound || EXAMINED.test(code) || (about !== undefined && node !== about && node !== status.nodeId))
+        return []
+      // Without a separate remedy, split the text at the first semicolon: warnings have the form "message; hint".
+      const [message = '', hint = '`populi status` shows whether it lasts'] =
+        remedy === undefined
+          ? fault.split(/; (.*)/s)
+          : [errorLine ? `${fault} (${errorLine})` : fault, remedy]
+      return { code, node, message: subject === undefined ? message : `${subject}: ${message}`, hint }
+    },
+  )
 }
 
 function leaderFindings({ status, nodes }: DoctorFacts): readonly Finding[] {

@@ -204,7 +204,7 @@ function notRunningFindings(facts: DoctorFacts, pair: MachinePair): readonly Fin
   const { about, status } = facts
   const { member, view } = pair
   const { node } = member
-  if (view.status === 'legacy') return []
+  if (view.status === 'legacy' || (view.orders.retired && about === undefined)) return []
   const isExpected = about === undefined && (view.status === 'left' || view.isLaptop === true)
   const refusing = findRefusedProbe(member)
   const unreached = refusing === undefined && !isExpected ? unreachedInTailnet(facts, pair) : undefined

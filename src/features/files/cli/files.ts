@@ -68,7 +68,7 @@ export function addFiles(cli: Cli, program: Command): void {
     )
     .option(
       '--delete',
-      'delete the files of the task on the other machine; without a task, all copies of folders that no command uses',
+      'delete the files of the task on the other machine, and the volumes of a server; without a task, all copies of folders that no command uses',
     )
 }
 
@@ -196,6 +196,11 @@ async function sayResults(
   { get = false, delete: deletes }: FilesOptions,
 ): Promise<void> {
   const { taskId: id, folder, state, node = 'the other machine' } = task
+  if (deletes && task.server)
+    return cli.answer(
+      task,
+      () => `${node} has deleted the data of the server ${printable(task.name ?? id)}.\n`,
+    )
   if (folder === undefined) throw new CodedError('task.files_absent', { taskId: id })
   if (get && (task.array ? folder.unfetched !== undefined : folder.home?.state !== 'home'))
     cli.exitCode = EXIT_NOT_NOW
@@ -211,6 +216,10 @@ async function sayResults(
   if (deletes) return cli.io.stdout.write(`${node} has deleted the files of task ${id}.\n`)
   if (home !== undefined) return cli.io.stdout.write(`${home}\n`)
   if (notices.length > 0) return
+  if (task.server && !get)
+    return cli.io.stdout.write(
+      `task ${id}: its data is on ${node}; \`populi files ${id} --get\` downloads a copy\n`,
+    )
   const isOver = task.endedUnixMs !== undefined
   const now = state === 'running' ? `; \`populi files ${id} --get\` fetches what it has made so far` : ''
   const text =

@@ -28,12 +28,12 @@ export function formatKeptFiles(
   display: Parameters<typeof renderTable>[2],
 ): string {
   const rows: readonly Row[] = [
-    ...copies.map(({ name, of, files, bytes, unusedMs, isTaken }) => ({
+    ...copies.map(({ name, of, files, bytes, unusedMs, isTaken, isOfServer }) => ({
       what: `folder ${name}${of === undefined ? '' : ` of ${of}`}`,
       files,
       bytes,
       ageMs: unusedMs,
-      kept: isTaken ? 'in use' : 'until space is needed',
+      kept: isOfServer ? 'data of a server' : isTaken ? 'in use' : 'until space is needed',
     })),
     ...results.map(({ taskId, files, bytes, ageMs, leftMs }) => ({
       what: `results of task ${taskId}`,

@@ -105,6 +105,7 @@ export {
   type Versions,
   type Writer,
 } from './reconcile.ts'
+export { planServerUpdate, type ServerCopyFacts } from './server-update.ts'
 export {
   FolderUploadRules,
   type IgnoreFiles,

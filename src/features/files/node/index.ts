@@ -1,7 +1,15 @@
 /** Wires the files feature into the node, for both of the node's roles: worker and submitter. */
 
 import { join } from 'node:path'
-import { formatFirstFew, LIMITS, type Notice, type PeerId, type TaskId, taskId } from '../../../base/index.ts'
+import {
+  CodedError,
+  formatFirstFew,
+  LIMITS,
+  type Notice,
+  type PeerId,
+  type TaskId,
+  taskId,
+} from '../../../base/index.ts'
 import { findMatchingName } from '../../../base/values/index.ts'
 import { CORE_CALLS, type TaskView } from '../../../node/control/index.ts'
 import {
@@ -38,9 +46,9 @@ import { FileTunnels } from './file-tunnels.ts'
 import { KeeperFiles } from './keeper-files.ts'
 import { KeptFilesManager } from './kept-files-manager.ts'
 import { LastCheckpoints } from './last-checkpoints.ts'
-import { FILES_STREAM } from './messages.ts'
+import { DELETE_SERVER_DATA, FILES_STREAM } from './messages.ts'
 import { handleSnapshotRequest } from './pool-snapshots.ts'
-import { resultsIdOf } from './results-id.ts'
+import { resultsIdOf, taskIdFromResultsId } from './results-id.ts'
 import { serveFiles } from './served-files.ts'
 import { ServedPaths } from './served-paths.ts'
 import { type NodeFreeSpaceLookup, SubmitterFiles } from './submitter-files.ts'
@@ -116,6 +124,7 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
   ]
   const home = new SubmitterFiles({
     ...parts,
+    findUnfinishedServer: (key) => submitter.listServersWithKey(key)[0]?.task.taskId,
     listAwaited: () => ({ tasks: openTasks(), atUnixMs: host.clock.wall() }),
     listTasks,
     taskIds: unpredictableTaskIds,
@@ -145,6 +154,14 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
     openTasks,
     unfinishedTasks: () => [...submitter.unfinished().map(({ task }) => task.taskId), ...offered()],
     foldersInUse: () => [...foldersInUse(submitter.records()), ...keeperFiles.updating],
+  })
+  node.rpc.handle(DELETE_SERVER_DATA, async ({ server, hasImage }) => {
+    const running = taskFiles.findRunningServer(server)
+    if (running !== undefined)
+      throw new CodedError('task.server_runs', { taskId: taskIdFromResultsId(running) })
+    if (hasImage) await host.containers.removeVolumes(server)
+    await client.call('deleteServerCopy', { server })
+    return {}
   })
   const pathIn = createTaskPathResolver({ ...parts, placeOf: (id) => placeOf(host, id) })
   const inTask: TaskPathResolver = async (name, path, use) => {

@@ -132,10 +132,10 @@ export class KeptFilesManager {
     const since = (unixMs: number): number => Math.max(0, clock.wall() - unixMs)
     return {
       node: this.nodes.nameOf(transport.self),
-      copies: copies.map(({ id, name, files, bytes, usedUnixMs, isTaken }) => {
+      copies: copies.map(({ id, name, files, bytes, usedUnixMs, isTaken, isOfServer }) => {
         const owner = findWorkspaceOwner(id, peers())
         const of = owner && this.nodes.nameOf(owner)
-        return { name, of, files, bytes, unusedMs: since(usedUnixMs), isTaken }
+        return { name, of, files, bytes, unusedMs: since(usedUnixMs), isTaken, isOfServer }
       }),
       results: results.map(({ execution, path, files, bytes, sinceUnixMs, leftMs }) => ({
         taskId: taskIdFromResultsId(execution),

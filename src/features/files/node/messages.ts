@@ -1,7 +1,7 @@
 /** The node-to-node requests that coordinate file transfers. The content itself flows between the nodes' files processes. */
 
 import { z } from 'zod'
-import { bytesSchema, LIMITS } from '../../../base/index.ts'
+import { bytesSchema, LIMITS, SERVER_KEY_PATTERN } from '../../../base/index.ts'
 import {
   EMPTY_OBJECT_SCHEMA,
   peerErrorSchema,
@@ -162,6 +162,12 @@ export const START_OR_POLL_COPY = peerRequest('files.copy', {
 export const END_COPY = peerRequest('files.end_copy', {
   roles: ADMIN,
   input: z.object({ id }),
+  output: EMPTY_OBJECT_SCHEMA,
+})
+/** Deletes the copy of a server, and with `hasImage` its volumes. */
+export const DELETE_SERVER_DATA = peerRequest('files.delete_server', {
+  roles: ADMIN,
+  input: z.object({ server: z.string().regex(SERVER_KEY_PATTERN), hasImage: z.boolean() }),
   output: EMPTY_OBJECT_SCHEMA,
 })
 /** Asks which folders and results a node keeps. */

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { TaskId } from '../../../base/index.ts'
-import { type Demand, type Resources, restartsAlways } from '../../../base/index.ts'
+import { type Demand, isServer, type Resources } from '../../../base/index.ts'
 import { type AttemptName, attemptLabel } from '../../../task/index.ts'
 import { ALL_ATTEMPTS_LABEL } from '../core/index.ts'
 
@@ -17,7 +17,7 @@ interface Task {
  * worker know. Knowing the id thus grants access, and the worker needs no list of owners.
  */
 export function resultsIdOf(task: Task, attempt: AttemptName): string {
-  const isShared = restartsAlways(task.resources ?? task.demand?.resources)
+  const isShared = isServer(task.resources ?? task.demand?.resources)
   return buildResultsId(task, isShared ? ALL_ATTEMPTS_LABEL : attemptLabel(attempt))
 }
 

@@ -8,6 +8,7 @@ import {
   formatSize,
   fromWarnings,
   includesTask,
+  isServer,
   LIMITS,
   type Logger,
   listTasksOfRanges,
@@ -19,7 +20,7 @@ import {
   type Receipt,
   rangesOfDependencies,
   rangesOfTask,
-  restartsAlways,
+  serverKeyOf,
   type TaskId,
   toCodedError,
   toWarnings,
@@ -47,6 +48,7 @@ import type {
 } from '../process/index.ts'
 import { helloForNewTree } from '../process/index.ts'
 import { type FolderTask, warnAboutLeftFiles, warnAboutOpenTasks } from './earlier-task-warnings.ts'
+import { DELETE_SERVER_DATA } from './messages.ts'
 import { resultsIdOf } from './results-id.ts'
 import { checkServerData, type EarlierServer } from './server-data.ts'
 import {
@@ -63,6 +65,7 @@ import {
 const RELEASE_TRIES_MAX = 60
 const DOWNLOAD_RETRY_MS = 30_000
 const RELEASE_AGAIN_MS = 10_000
+const DELETE_MS = 60_000
 
 interface SubmitterFilesInit extends FileTransferNetwork {
   readonly client: FilesClient
@@ -74,6 +77,7 @@ interface SubmitterFilesInit extends FileTransferNetwork {
   /** @throws CodedError `task.unknown` */
   readonly findTask: (id: TaskId) => { readonly task: { readonly record: TaskRecord } }
   readonly recordOf: (id: TaskId) => TaskRecord | undefined
+  readonly findUnfinishedServer: (key: string) => TaskId | undefined
   readonly listAwaited: () => ScanRequest['awaited']
   readonly listTasks: (folder: string) => readonly FolderTask[]
   /** Fetches the complete checkpoints of the last ended attempt. */
@@ -110,10 +114,14 @@ export class SubmitterFiles implements ResultDownloadService {
     const { client, taskIds } = this.init
     const { names = { taskId: taskIds.newTaskId(), idempotencyKey: taskIds.newIdempotencyKey() } } = request
     const { path, also, keep, checkpoint } = folder
-    const earlier = this.init.listTasks(path).filter((one) => one.folder?.path === path)
-    const isNewServer = restartsAlways(request.demand?.resources) && request.typedOn === undefined
-    const servers = isNewServer ? await this.readServers(path, earlier) : []
-    const aboutServers = checkServerData(request.name, servers, (name) => existsSync(join(path, name)))
+    const ofFolder = this.init.listTasks(path).filter((one) => one.folder?.path === path)
+    const key = serverKeyOf(request.demand?.resources)
+    // A server finds the data of its earlier tasks in place.
+    const earlier = ofFolder.filter(({ server }) => key === undefined || server !== key)
+    const isNewServer = isServer(request.demand?.resources) && request.typedOn === undefined
+    const servers = isNewServer ? await this.readServers(path, ofFolder) : []
+    const others = servers.filter(({ task }) => earlier.includes(task))
+    const aboutServers = checkServerData(request.name, others, (name) => existsSync(join(path, name)))
     const before =
       request.tasksBefore ??
       request.after?.map(({ taskId }) => buildTaskView(this.init.findTask(taskId).task.record)) ??
@@ -364,6 +372,19 @@ export class SubmitterFiles implements ResultDownloadService {
     })
   }
 
+  async dropServerData({ demand: { resources }, attempt, earlier, taskId }: TaskRecord): Promise<void> {
+    const server = present(serverKeyOf(resources), 'the key of the server')
+    const [running, worker] = [this.init.findUnfinishedServer(server), (attempt ?? earlier?.at(-1))?.peer]
+    if (running !== undefined) throw new CodedError('task.server_runs', { taskId: running })
+    if (worker === undefined) throw new CodedError('task.files_absent', { taskId })
+    await this.init.rpc.request(
+      worker,
+      DELETE_SERVER_DATA,
+      { server, hasImage: !!resources?.image },
+      DELETE_MS,
+    )
+  }
+
   release(record: TaskRecord, of: EarlierAttempt): void {
     this.releaseAt(of.peer, resultsIdOf(record, of))
   }
@@ -396,7 +417,7 @@ export class SubmitterFiles implements ResultDownloadService {
 /** The first attempt whose files `attempt` has. On one machine, servers and tasks with checkpoints keep their files. */
 function findFirstContinued(record: TaskRecord, attempt: Pick<EarlierAttempt, 'number' | 'peer'>): number {
   const checkpoint = uploadedFolderOf(record.work)?.checkpoint
-  if (checkpoint === undefined && !restartsAlways(record.demand.resources)) return attempt.number
+  if (checkpoint === undefined && !isServer(record.demand.resources)) return attempt.number
   const elsewhere = record.earlier?.findLast(
     ({ number, peer }) => number < attempt.number && peer !== attempt.peer,
   )

@@ -3,6 +3,7 @@
 import {
   type Clock,
   formatFirstFew,
+  isServer,
   LIMITS,
   listTasksOfRanges,
   notice,
@@ -101,7 +102,9 @@ export class TaskInputs {
         ? ''
         : `; \`populi files ${task} --get --attempt ${last.number}\` fetches those`
     const detail =
-      starts > 0 && shared === undefined ? ` on ${attempt?.nodeId}, ${beginning}${fetching}` : undefined
+      starts > 0 && shared === undefined && !isServer(record.demand.resources)
+        ? ` on ${attempt?.nodeId}, ${beginning}${fetching}`
+        : undefined
     const restart = notice('files.restarted', { task: record.name ?? `task ${task}`, detail })
     for (const id of [task, partOf ?? []].flat())
       submitter.get(id)?.addFolderNotices([...notices, ...restart])

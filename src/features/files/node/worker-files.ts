@@ -5,11 +5,12 @@ import { dirname, join } from 'node:path'
 import {
   type CodedError,
   type ExecutionId,
+  isServer,
   LIMITS,
   type Logger,
   type PeerId,
   present,
-  restartsAlways,
+  serverKeyOf,
   toCodedError,
 } from '../../../base/index.ts'
 import { executionIdOf, type Scheduler, type StopTimer, sleep, type TaskFiles } from '../../../node/index.ts'
@@ -76,6 +77,8 @@ export class WorkerFiles implements TaskFiles {
   >()
   /** Maps results ids to workspace ids, for executions that have a folder copy or are receiving one. */
   private readonly taking = new Map<string, string>()
+  /** Maps the key of each running server to its results id. */
+  private readonly servers = new Map<string, string>()
   /** The checkpoint folder of each running execution, keyed by results id. */
   private readonly checkpoints = new Map<string, Watched>()
 
@@ -119,6 +122,7 @@ export class WorkerFiles implements TaskFiles {
 
   async bring(record: OfferRecord, report: ReportProgress, signal: AbortSignal): Promise<readonly string[]> {
     const { scheduler, logger, transport } = this.init
+    await this.untilAlone(record, signal)
     let changes = 0
     let heardAt = scheduler.now()
     // Delay an array member's first progress report: its upload usually finishes before anyone could read the report.
@@ -146,6 +150,25 @@ export class WorkerFiles implements TaskFiles {
       transport.want(record.submitter, RETRY_MS * 2)
       await sleep(this.init.scheduler, RETRY_MS)
     }
+  }
+
+  /** The key of a server. Another machine's data may stay for ever only if that is an admin. */
+  private serverOf({ submitter, resources }: OfferRecord): string | undefined {
+    return this.init.isAdmin?.(submitter) ? serverKeyOf(resources) : undefined
+  }
+
+  /** @returns the results id of the task that uses the copy of this server. */
+  findRunningServer(key: string): string | undefined {
+    return this.servers.get(key)
+  }
+
+  /** Two tasks of one server meet only if different machines keep them, or if the older one was given up. */
+  private async untilAlone(record: OfferRecord, signal: AbortSignal): Promise<void> {
+    const [key, own] = [this.serverOf(record), resultsIdOf(record, record)]
+    if (key === undefined) return
+    while ((this.servers.get(key) ?? own) !== own)
+      await untilAborted(sleep(this.init.scheduler, REPORT_MS), signal)
+    this.servers.set(key, own)
   }
 
   async collect(
@@ -197,7 +220,7 @@ export class WorkerFiles implements TaskFiles {
   }
 
   async leave(record: OfferRecord): Promise<void> {
-    if (!restartsAlways(record.resources))
+    if (!isServer(record.resources))
       await this.init.client.call('forget', { execution: resultsIdOf(record, record) })
     this.forget(record)
   }
@@ -212,6 +235,7 @@ export class WorkerFiles implements TaskFiles {
     this.folders.delete(executionIdOf(record))
     const results = resultsIdOf(record, record)
     this.taking.delete(results)
+    for (const [key, user] of this.servers) if (user === results) this.servers.delete(key)
     this.shared.forget(record)
     this.endCheckpoints(results)
     this.init.onEnded()
@@ -279,23 +303,23 @@ export class WorkerFiles implements TaskFiles {
     const id = this.reserve(record)
     const results = resultsIdOf(record, record)
     const filled = await this.shared.enter(record, signal, async () => {
-      const kept = restartsAlways(record.resources) && (await client.call('reenter', { execution: results }))
+      const kept = isServer(record.resources) && (await client.call('reenter', { execution: results }))
       if (kept) return { ...kept, files: 0, bytes: 0 }
       const ended = [...this.unreleased].flatMap(([execution, origin]) =>
         origin === originOf(record) ? execution : [],
       )
       const tree = { kind: 'sent', task: String(record.taskId), ended } as const
       // With checkpoints, the hello depends on the answer, which names the attempt that is resumed.
-      const greeting =
-        checkpoint === undefined && (await client.call('greet', { workspace: id, name, execution: results }))
+      const copyRequest = { workspace: id, name, execution: results, server: this.serverOf(record) }
+      const greeting = checkpoint === undefined && (await client.call('greet', copyRequest))
       const hello = greeting ? Buffer.from(greeting, 'base64') : undefined
       const answer = await untilAborted(requestFileTree(this.init, record.submitter, tree, hello), signal)
       const { from, warnings = [], resumes: execution } = answer
       const resumes = execution && checkpoint ? { execution, checkpoint } : undefined
       const isMember = isArrayMember(record)
       // After a power cut, any other task begins again with a copy that is compared with its snapshot.
-      const syncsLater = (checkpoint ?? shared) === undefined && !restartsAlways(record.resources)
-      const request = { workspace: id, name, execution: results, from, isMember, resumes, syncsLater }
+      const syncsLater = (checkpoint ?? shared) === undefined && !isServer(record.resources)
+      const request = { ...copyRequest, from, isMember, resumes, syncsLater }
       const copy = await client.call('fill', request, { report, signal })
       releaseFiles(this.init, record.submitter, tree)
       if (checkpoint !== undefined)
@@ -320,6 +344,8 @@ export class WorkerFiles implements TaskFiles {
 
   resume(record: OfferRecord, copy: NonNullable<ReattachState['copy']>): void {
     this.reserve(record)
+    const key = this.serverOf(record)
+    if (key !== undefined) this.servers.set(key, resultsIdOf(record, record))
     this.shared.resume(record, { ...copy, files: 0, bytes: 0 })
     this.runIn(record, copy)
   }

@@ -68,6 +68,7 @@ export class FilesOperationRunner {
     scan: (request) => this.scan(request),
     edits: (request) => new Snapshots(this.store).edits(request),
     reenter: (request) => this.copies.reenter(request),
+    deleteServerCopy: (request) => this.copies.deleteServerCopy(request),
     claim: (request) => this.copies.workspaces.claim(request),
     join: (request) => this.copies.join(request),
     receiveSnapshot: (request, running) => receiveSnapshot(this.store, request, running),

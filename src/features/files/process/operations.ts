@@ -141,7 +141,14 @@ const size = { files: count, bytes: count }
 
 const keptSchema = z.strictObject({
   copies: z.array(
-    z.strictObject({ id: z.string(), name: z.string(), ...size, usedUnixMs: count, isTaken: z.boolean() }),
+    z.strictObject({
+      id: z.string(),
+      name: z.string(),
+      ...size,
+      usedUnixMs: count,
+      isTaken: z.boolean(),
+      isOfServer: z.boolean().optional(),
+    }),
   ),
   results: z.array(
     z.strictObject({
@@ -220,7 +227,12 @@ export const FILES_PROCESS_OPERATIONS = {
   open: { request: z.strictObject({ id: z.string(), hello: z.string() }), result: z.string().nullable() },
   /** Takes a workspace for `fill`. @returns the hello of its transfer. */
   greet: {
-    request: z.strictObject({ workspace: z.string(), name: z.string(), execution: z.string() }),
+    request: z.strictObject({
+      workspace: z.string(),
+      name: z.string(),
+      execution: z.string(),
+      server: z.string().optional(),
+    }),
     result: z.string(),
   },
   stopServing: { request: z.strictObject({ id: z.string() }), result: z.null() },
@@ -232,6 +244,8 @@ export const FILES_PROCESS_OPERATIONS = {
       execution: z.string(),
       from: sourceSchema,
       isMember: z.boolean().optional(),
+      /** The key of a server, whose data an update leaves in place. */
+      server: z.string().optional(),
       syncsLater,
       /** The earlier execution from whose files this attempt resumes. */
       resumes: z.strictObject({ execution: z.string(), checkpoint: z.string() }).optional(),
@@ -251,6 +265,7 @@ export const FILES_PROCESS_OPERATIONS = {
     request: z.strictObject({ execution: z.string() }),
     result: z.strictObject({ folder: z.string(), git: gitStateSchema.optional(), ...neighbours }).nullable(),
   },
+  deleteServerCopy: { request: z.strictObject({ server: z.string() }), result: z.null() },
   /** Reserves a copy for the next `fill` of an execution, unless another one has it. */
   claim: {
     request: z.strictObject({ workspace: z.string(), execution: z.string(), copy: z.string() }),

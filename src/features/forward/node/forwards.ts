@@ -43,13 +43,15 @@ export class Forwards {
     })
   }
 
-  /** Answers the control call `forward`. */
+  /** Answers the control call `forward`. @param server the machine of a server that was given by its name, which its next task has too. */
   async run(
     request: ForwardRequest,
     report: (notice: ForwardNotice) => Promise<void>,
     signal: AbortSignal,
+    server?: PeerId,
   ): Promise<void> {
-    const target = await this.targetOf(request.to)
+    const ofTask = await this.targetOf(request.to)
+    const target = server === undefined ? ofTask : () => ({ ...ofTask(), peer: server, hasEnded: false })
     const forward = new OutgoingPortForward({ ...this.init, request, target, report })
     this.open.add(forward)
     try {

@@ -34,7 +34,9 @@ export function create(host: Host): FeatureParts<typeof FORWARD_CALLS> {
         const view = task && (await host.control.as('node', CORE_CALLS).task(task))
         if (view?.array && view.waits)
           throw new CodedError('task.is_array', { taskId: view.taskId, progress: view.waits })
-        return forwards.run({ ...request, to: task ?? to }, ...reader)
+        const followsName = view?.server !== undefined && view.name === request.to
+        const machine = followsName ? registry.peerOf(view.node ?? view.queuedFor ?? '') : undefined
+        return forwards.run({ ...request, to: task ?? to }, ...reader, machine)
       },
     },
     start: () => host.onStop(() => forwards.stop()),

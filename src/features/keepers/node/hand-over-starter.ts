@@ -5,13 +5,14 @@ import {
   CodedError,
   formatSize,
   fromWarnings,
+  isServer,
   LIMITS,
   type Notice,
   notice,
   type PeerId,
   present,
   type Reason,
-  restartsAlways,
+  serverKeyOf,
   type TaskId,
   toWarnings,
 } from '../../../base/index.ts'
@@ -298,7 +299,7 @@ export class HandOverStarter {
       .filter(({ self, peer }) => !self && !node.orders.adminState(peer).isRetired)
     const machines = others.map(({ peer }) => describeKeeperCandidate(host, peer))
     // A server with `--restart always` never ends, so it neither joins a queue nor draws other tasks to its keeper.
-    const queues = (restartsAlways(request.demand?.resources) ? [] : handOvers.all())
+    const queues = (isServer(request.demand?.resources) ? [] : handOvers.all())
       .filter(({ task }) => task.endedUnixMs === undefined && !task.restartsAlways)
       .map(({ keeper }) => keeper.peer)
     const wishes = { on, related, queues, needs: this.requiredFeatures(request) }
@@ -491,10 +492,12 @@ export class HandOverStarter {
       },
     }
     const now = host.clock.wall()
+    const { resources } = request.demand ?? {}
     const task = abridgeTaskView({
       taskId,
       argv: request.argv,
       name: request.name,
+      ...(isServer(resources) && { restartsAlways: true, server: serverKeyOf(resources) }),
       attached: false,
       state: 'queued',
       source: 'note',

@@ -127,11 +127,11 @@ export class Keeper {
       if (record !== undefined && this.isOf(from, record)) await this.init.secrets?.update(taskId, values)
       return {}
     })
-    rpc.handle(GET_KEEPER_RETRY_REQUEST, ({ taskId, onlyFailed }, from) => {
+    rpc.handle(GET_KEEPER_RETRY_REQUEST, ({ taskId, ...asked }, from) => {
       const record = submitter.get(taskId)?.task.record
       if (record === undefined || !this.isOf(from, record))
         throw new CodedError('task.only_history', { taskId })
-      return buildRetryRequest(record, { onlyFailed })
+      return buildRetryRequest(record, asked)
     })
   }
 

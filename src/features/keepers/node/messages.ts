@@ -94,7 +94,7 @@ export const GET_KEEPER_TASK_STATES = peerRequest('keeper.report', {
 /** Returns the run request for a retry. It contains environment variables, so only the machine that the task came from gets it. */
 export const GET_KEEPER_RETRY_REQUEST = peerRequest('keeper.repeat', {
   roles: ADMIN,
-  input: z.object({ taskId, onlyFailed: z.boolean() }),
+  input: z.object({ taskId, onlyFailed: z.boolean(), replaces: z.boolean().optional() }),
   output: jsonBodyCodec(runRequestSchema),
 })
 

@@ -4,10 +4,11 @@ import { isDeepStrictEqual } from 'node:util'
 import {
   CodedError,
   includesTask,
+  isServer,
   LIMITS,
   present,
   rangesOfTask,
-  restartsAlways,
+  serverKeyOf,
   type TaskId,
   toCodedError,
 } from '../../../base/index.ts'
@@ -219,8 +220,8 @@ export class KeeperTaskCallProxy {
     const { downloads, handOvers, host } = this.init
     const entry = this.findHandOver(id)
     if (entry === undefined) return
-    const { folder, restartsAlways: isServer } = entry.task
-    const saves = isServer || entry.request?.folder?.checkpoint !== undefined
+    const { folder, restartsAlways } = entry.task
+    const saves = restartsAlways || entry.request?.folder?.checkpoint !== undefined
     if (folder?.checkpoint?.home === undefined && !(saves && hasNewResults(entry))) return
     await Promise.race([
       downloads.now(entry).then(() => handOvers.sync(entry.keeper.peer)),
@@ -232,14 +233,15 @@ export class KeeperTaskCallProxy {
   private async retry(
     id: TaskId,
     entry: HandOverRecord,
-    { onlyFailed, secretValues }: RetryRequest,
+    { onlyFailed, replaces, secretValues }: RetryRequest,
   ): Promise<TaskView> {
     const { host, downloads } = this.init
     const { keeper, folder } = entry
     const isThere = describeKeeperCandidate(host, keeper.peer).isThere
-    const repeated = await this.fetchRetryRequest(id, entry, onlyFailed)
+    const isReplaced = replaces === true && entry.task.server !== undefined && entry.state !== 'over'
+    const repeated = await this.fetchRetryRequest(id, entry, onlyFailed, replaces)
     const continues =
-      restartsAlways(repeated.demand?.resources) ||
+      (isServer(repeated.demand?.resources) && entry.task.server === undefined) ||
       (await resumesWithLeftFiles(
         toLocalTaskView(entry, entry.task),
         present(host.hooks.one('resultDownloads'), 'the feature files').listCheckpoints,
@@ -256,7 +258,7 @@ export class KeeperTaskCallProxy {
       folderSeen: { after: entry.task.folder?.after },
       retryOf: id,
       submittedAfter: id === entry.taskId ? (entry.submittedAfter ?? entry.request?.after) : undefined,
-      keeper: isThere ? entry.request?.keeper : undefined,
+      keeper: isReplaced ? keeper.name : isThere ? entry.request?.keeper : undefined,
     }
     return (await host.control.handlerOf(CORE_CALLS.submit)(request)) as TaskView
   }
@@ -286,6 +288,7 @@ export class KeeperTaskCallProxy {
       .map((request) =>
         array ? request : withArrayLine(request, request.array?.lines?.[member - 1], member),
       )
+      .filter((request) => serverKeyOf(request.demand?.resources) === serverKeyOf(repeated.demand?.resources))
       .findLast((request) => isDeepStrictEqual(commandOf(request), commandOf(repeated)))
     if (typed === undefined)
       throw new CodedError('task.no_retry', { taskId, why: 'this machine no longer has its command' })
@@ -297,6 +300,7 @@ export class KeeperTaskCallProxy {
     id: TaskId,
     entry: HandOverRecord,
     onlyFailed: boolean,
+    replaces: boolean | undefined,
   ): Promise<RunRequest> {
     const { keeper, task, state, request } = entry
     const asTyped = state === 'over' && id === entry.taskId ? request : undefined
@@ -306,7 +310,7 @@ export class KeeperTaskCallProxy {
       return await this.init.host.node.rpc.request(
         keeper.peer,
         GET_KEEPER_RETRY_REQUEST,
-        { taskId: id, onlyFailed },
+        { taskId: id, onlyFailed, replaces },
         TIMEOUT_MS,
       )
     } catch (thrown) {

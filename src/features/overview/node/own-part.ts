@@ -64,10 +64,17 @@ export function buildNodeOverviewReport(facts: OwnFacts): NodeOverviewReport {
   })
 }
 
+function isNewestOfItsSchedule(): (record: TaskRecord) => boolean {
+  const seen = new Set<string>()
+  return ({ schedule }) =>
+    schedule === undefined || (!seen.has(schedule.name) && Boolean(seen.add(schedule.name)))
+}
+
 const endedOf = ({ tasks, now }: OwnFacts): readonly TaskRecord[] =>
   tasks
     .filter(({ endedUnixMs = 0 }) => now - endedUnixMs < LIMITS.overviewEndedMsMax)
     .toSorted((one, other) => (other.endedUnixMs ?? 0) - (one.endedUnixMs ?? 0))
+    .filter(isNewestOfItsSchedule())
     .slice(0, LIMITS.overviewEndedMax)
 
 function reportTask(record: TaskRecord, { waiting, now }: OwnFacts): ReportedTask {
@@ -86,6 +93,7 @@ function reportTask(record: TaskRecord, { waiting, now }: OwnFacts): ReportedTas
     node: attempt?.nodeId,
     leaseId: attempt?.leaseId,
     ...(record.typedOn && { typedOn: record.typedOn }),
+    ...(record.schedule && { schedule: record.schedule.name }),
     name: name ?? defaultTaskNameOf(work),
     // Errors are omitted, because they may quote the command.
     now: describeTaskState({

@@ -10,6 +10,7 @@ export interface ScheduleSummary {
   readonly when: string
   /** Such as `next in 5 h 10 min on attic`. */
   readonly next: string
+  readonly isPaused: boolean
   /** Why the schedule does not run as intended. */
   readonly problem: string | undefined
   /** The schedule's recent runs, newest first. */
@@ -30,6 +31,7 @@ export function scheduleSummary(schedule: ScheduleView, nowUnixMs: number): Sche
     name,
     when: settings === undefined ? '' : `${settings.cron} ${settings.zone}`,
     next: nextText(schedule, nowUnixMs),
+    isPaused: schedule.paused,
     problem: blocker ?? warning,
     runs: runs.map((run) => runSummary(run, nowUnixMs)),
   }

@@ -20,6 +20,7 @@ import {
   type RuleEvent,
   ruleEventSchema,
   SCHEDULE_END_EVENTS,
+  SERVER_EVENTS,
   TASK_END_EVENTS,
 } from './rule-event.ts'
 
@@ -294,6 +295,7 @@ function matches(
 ): boolean {
   if (!matchesRuleFilter(nodes, node) || !matchesRuleFilter(reasons, reason)) return false
   if (SCHEDULE_END_EVENTS.includes(type)) return matchesRuleFilter(tasks, detail['schedule']?.toString())
+  if (SERVER_EVENTS.includes(type)) return matchesRuleFilter(tasks, detail['name']?.toString())
   if (!TASK_END_EVENTS.includes(type)) return true
   return (
     matchesRuleFilter(tasks, detail['name']?.toString()) && Number(detail['ranMs'] ?? 0) >= ranLongerThanMs

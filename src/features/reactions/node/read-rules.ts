@@ -21,6 +21,7 @@ import {
   END_EVENTS_BY_FAULT,
   RELAYED_EVENT_TYPES,
   SCHEDULE_END_EVENTS,
+  SERVER_EVENTS,
   TASK_END_EVENTS,
 } from './rule-event.ts'
 
@@ -43,7 +44,7 @@ const PRIORITY_MAX = 1000
 
 /** The rule keys that apply only to some event types, mapped to those types. */
 const NEEDS = {
-  task: [...TASK_END_EVENTS, ...SCHEDULE_END_EVENTS],
+  task: [...TASK_END_EVENTS, ...SCHEDULE_END_EVENTS, ...SERVER_EVENTS],
   ranLongerThan: TASK_END_EVENTS,
   lasts: Object.keys(END_EVENTS_BY_FAULT),
 }
@@ -79,7 +80,10 @@ export function readRules(file: TomlFile, role: Role): RuleSet {
       throw entry.invalid('name', `two rules have the name ${name}`)
     const twin = rules.find((rule) => rule.id === id)
     if (twin !== undefined) throw entry.invalid(undefined, `this rule repeats the rule ${twin.name}`)
-    rules.push({ id, name, ...content })
+    // A server never fails, so whoever wants to hear of failures hears of this instead.
+    const hearsOfServers = content.on.includes('task:failed') && content.acts.length === 0
+    const on = [...new Set([...content.on, ...(hearsOfServers ? ['task:server_down' as const] : [])])]
+    rules.push({ id, name, ...content, on })
   }
   return { channels, rules: rules.sort((one, other) => other.priority - one.priority) }
 }

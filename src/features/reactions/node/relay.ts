@@ -44,6 +44,8 @@ const PUBLIC_DETAILS = [
   'arrayIndex',
   'members',
   'incomplete',
+  'starts',
+  'fault',
 ]
 /** The schedule event details that may leave this machine. `why` is safe: it comes from placement, whose messages never quote a command. */
 const SCHEDULE_DETAILS = [

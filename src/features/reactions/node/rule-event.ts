@@ -23,6 +23,7 @@ export const END_EVENTS_BY_FAULT: Readonly<Record<string, readonly string[]>> = 
   'link:long_lost': ['link:long_arrive'],
   'authority:leader_lost': ['authority:leader_known'],
   'gpu:withheld': ['gpu:released'],
+  'task:server_down': ['task:server_up'],
 } satisfies Partial<Record<EventType, readonly EventType[]>>
 
 export const FAULT_END_EVENT_TYPES: ReadonlySet<string> = new Set(Object.values(END_EVENTS_BY_FAULT).flat())
@@ -35,6 +36,7 @@ export const RECOVERY_EVENT_TYPES: readonly string[] = [
   'link:long_arrive',
   'authority:leader_known',
   'gpu:released',
+  'task:server_up',
 ] satisfies EventType[]
 
 /** Events that carry the name of a task and its run time. */
@@ -50,10 +52,13 @@ export const SCHEDULE_END_EVENTS: readonly string[] = [
   'task:schedule_missed',
 ] satisfies EventType[]
 
+export const SERVER_EVENTS: readonly string[] = ['task:server_down', 'task:server_up'] satisfies EventType[]
+
 /** The event types that are recorded on one machine only, and must therefore be relayed to the machines that have rules. */
 export const RELAYED_EVENT_TYPES: readonly string[] = [
   ...TASK_END_EVENTS,
   ...SCHEDULE_END_EVENTS,
+  ...SERVER_EVENTS,
   'gpu:withheld',
   'gpu:released',
 ]
@@ -62,7 +67,7 @@ export const isFaultEventType = (type: string): boolean => Object.hasOwn(END_EVE
 
 /** Whether `type` is a connectivity fault. Such a fault may only mean that the observing machine was itself asleep or offline. */
 export const isConnectivityFault = (type: string): boolean =>
-  isFaultEventType(type) && type !== 'gpu:withheld'
+  isFaultEventType(type) && !RELAYED_EVENT_TYPES.includes(type)
 
 /** The event's subject: the machine, plus the GPU or task name. Cooldowns and faults are tracked per subject. */
 export function eventSubjectKey({ type, node, reason, detail }: RuleEvent): string {
@@ -77,6 +82,7 @@ export function buildEventDedupKey(event: RuleEvent): { readonly key: string; re
   const { taskId, leaseId, incarnation, uuid, on } = detail
   if (SCHEDULE_END_EVENTS.includes(type))
     return { key: `${type} ${detail['schedule']} ${detail['run'] ?? detail['dueUnixMs']}`, isUnique: true }
+  if (SERVER_EVENTS.includes(type)) return { key: `${type} ${taskId} ${detail['starts']}`, isUnique: true }
   const id = leaseId ?? taskId ?? incarnation ?? (uuid === undefined ? undefined : sequence)
   if (id !== undefined) return { key: `${type} ${node} ${id}`, isUnique: true }
   return { key: `${type} ${node} ${on === undefined ? '' : `${reason} ${on}`}`, isUnique: false }

@@ -2,7 +2,7 @@
 import { EVENT_TYPES, type EventType, REASONS, type Reason } from '../../../base/index.ts'
 import { formatDuration } from '../../../base/values/index.ts'
 import type { Rule } from './rule.ts'
-import { type RuleEvent, SCHEDULE_END_EVENTS, TASK_END_EVENTS } from './rule-event.ts'
+import { type RuleEvent, SCHEDULE_END_EVENTS, SERVER_EVENTS, TASK_END_EVENTS } from './rule-event.ts'
 
 /** One line that also suits text-to-speech. Error messages are left out, because they may quote a command. */
 export const describeRuleEvent = (event: RuleEvent): string =>
@@ -16,6 +16,8 @@ function sentenceOf(event: RuleEvent): string {
     return `${node} has turned the switch ${detail['name']} ${type === 'node:switched_on' ? 'on' : 'off'}`
   if (type === 'task:ended')
     return `${taskSentence({ ...event, type: ENDS_AT_WORKER[String(detail['runState'])] ?? 'task:failed', node: undefined })}, here for ${node}`
+  if (SERVER_EVENTS.includes(type))
+    return `The server "${detail['name']}" on ${node} ${detail['fault'] ?? 'runs again'}`
   if (type === 'member:dead') return `${node} does not answer any more`
   if (type === 'member:left') return `The node of ${node} was stopped`
   if (type === 'member:alive') return `${node} is back`

@@ -6,10 +6,10 @@ import { dirname, join, relative } from 'node:path'
 import {
   CodedError,
   type ExecutionId,
+  isServer,
   notice,
   PROJECT_TOOLS,
   present,
-  restartsAlways,
 } from '../../../base/index.ts'
 import { executionIdOf, type FeatureParts, type Host, type TaskFiles } from '../../../node/index.ts'
 import { type Command, commandOf, type OfferRecord } from '../../../task/index.ts'
@@ -102,7 +102,7 @@ class SamePathFiles {
     if (command === undefined || origin === undefined || own === undefined) return undefined
     const [execution, program] = [executionIdOf(record), await readProgram(command, own.copy)]
     // A server never ends, and would lose its data if it left its copy.
-    const mayWait = !restartsAlways(record.resources)
+    const mayWait = !isServer(record.resources)
     const [key = '', group] = [own.copies[0], command.files?.shared ?? execution]
     if (
       mayWait &&

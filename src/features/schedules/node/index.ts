@@ -55,6 +55,15 @@ export function create(
   }
   const known = (): readonly ScheduleView[] =>
     registry.roleOf(identity.peerId) === 'admin' ? requests.known() : []
+  const isOff = (name: string): boolean => {
+    const members = init.node.membership.members()
+    const { status, record } = members.find(({ nodeId }) => nodeId === name) ?? {}
+    // A laptop also takes a machine for dead that it has only left behind.
+    const isTravelling = members.some((one) => one.self && one.record?.laptop)
+    return (
+      !record?.laptop && !record?.wake_cards && (status === 'left' || (status === 'dead' && !isTravelling))
+    )
+  }
   return {
     handlers: {
       schedules: (request) => requests.ask(request),
@@ -72,7 +81,7 @@ export function create(
     onLeaderTick: () => leader.tick(),
     isUnfitToLead: (peer) => leader.isUnfit(peer),
     runsSchedulesOf: (author) => host.runsFor(author),
-    problems: () => findScheduleProblems(known(), clock.wall()),
+    problems: () => findScheduleProblems(known(), clock.wall(), isOff),
     cautions: () =>
       known().flatMap(({ name, warning }) =>
         warning === undefined ? [] : `in the schedule ${name}, ${warning}`,

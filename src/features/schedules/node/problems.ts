@@ -8,12 +8,15 @@ import type { ScheduleView } from '../spec.ts'
 /** How long a run must be overdue before it is reported as a problem. Longer than a machine restart or a leader change takes. */
 const OVERDUE_MS = 10 * 60_000
 
-function describeProblem(schedule: ScheduleView, now: number): CodedError | undefined {
+/** Whether a machine is stopped or dead, although it neither travels nor can be woken. */
+type IsOff = (node: string) => boolean
+
+function describeProblem(schedule: ScheduleView, now: number, isOff: IsOff): CodedError | undefined {
   const { name, author, paused, machines, obstacle: blocker, dueSinceUnixMs = now, runs } = schedule
   if (paused) return undefined
   if (schedule.isOrphaned === true) return new CodedError('problem.schedule_orphaned', { name, author })
   const isOverdue = now - dueSinceUnixMs > OVERDUE_MS && runs[0]?.state !== 'running'
-  if (blocker !== undefined && (machines.length === 0 || isOverdue))
+  if (blocker !== undefined && (machines.every(isOff) || isOverdue))
     return new CodedError('problem.schedule_stuck', { name, why: blocker })
   const ended = runs.filter(({ state }) => state === 'completed' || state === 'failed' || state === 'missed')
   const bad = ended.slice(
@@ -34,9 +37,10 @@ function describeProblem(schedule: ScheduleView, now: number): CodedError | unde
 export function findScheduleProblems(
   schedules: readonly ScheduleView[],
   now: number,
+  isOff: IsOff = () => false,
 ): readonly ProblemBannerView[] {
   return schedules.flatMap((schedule) => {
-    const error = describeProblem(schedule, now)
+    const error = describeProblem(schedule, now, isOff)
     return error === undefined ? [] : { ...errorToBanner(error), schedule: schedule.name }
   })
 }

@@ -10,6 +10,7 @@ import {
   optional,
   peerIdField,
   scopeIdField,
+  taskIdField,
   text,
   unixMsField,
 } from './fields.ts'
@@ -58,6 +59,9 @@ export const problemBannerSchema = z.lazy(() =>
     /** The affected device, path or clock. */
     subject: absent(text),
     schedule: optional(text),
+    /** The server that is down, and the line of its output that most likely says why. */
+    taskId: optional(taskIdField),
+    errorLine: optional(text),
     fault: text,
     remedy: absent(text),
   }),

@@ -5,6 +5,7 @@ import {
   CLUSTER_LAUNCHER_FIELDS,
   type DownloadState,
   downloadStateSchema,
+  imageBuildSchema,
   LIMITS,
   type NodeId,
   type PeerId,
@@ -121,6 +122,8 @@ export const taskSchema = z.object({
   afterRetries: optional(list(taskIdField)),
   /** Whether the task was submitted with `--restart always`. */
   restartsAlways: optional(z.boolean()),
+  /** The key of a server whose data stays on its machine. All of its tasks have the same. */
+  server: optional(text),
   pull: optional(pullSchema),
   /** Set if the task is bound to its node, so that it needs no lease and cannot move. The value is a reason code, such as `named_node`. */
   bound: optional(text),
@@ -406,6 +409,8 @@ export const runRequestSchema = z.object({
   inside: optional(text.max(LIMITS.idBytesMax)),
   /** Only for `run`: standard input and output are a connection. The output is not logged, and the task lasts as long as any of its processes. */
   isConnection: optional(z.boolean()),
+  /** Set by the node if the image was built on the machine where the task was typed. */
+  imageBuild: optional(imageBuildSchema),
   /** Only for `run`: connects the listed streams to a terminal of this size. A command with a terminal is never restarted. */
   terminal: optional(
     windowSizeSchema.extend({ streams: z.array(z.enum(['stdin', 'stdout', 'stderr'])).min(1) }),
@@ -467,7 +472,12 @@ export type RunRequest = z.infer<typeof runRequestSchema> & {
   readonly submittedAfter?: RunRequest['after']
 }
 
-export const retryRequestSchema = z.object({ onlyFailed: z.boolean(), secretValues })
+/** `replaces`: the task may be a server that has not ended, whose place the new task takes. */
+export const retryRequestSchema = z.object({
+  onlyFailed: z.boolean(),
+  replaces: optional(z.boolean()),
+  secretValues,
+})
 export type RetryRequest = z.infer<typeof retryRequestSchema>
 
 /** `force`: end the task without waiting for its worker to confirm. `interrupt`: send SIGINT first, and give the command time to save its work. */

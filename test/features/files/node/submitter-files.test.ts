@@ -48,6 +48,7 @@ beforeEach(() => {
     transport: new VirtualTransport('12D3KooWdesk' as never, new Incarnation(time), new VirtualNetwork(time)),
     logger: silentLogger,
     taskIds: unpredictableTaskIds,
+    findUnfinishedServer: () => undefined,
     recordOf: () => undefined,
     listAwaited: () => undefined,
     listTasks: () => [],

@@ -46,7 +46,7 @@ export function MachineDetails({ machine, scene }: MachineProps): VNode {
         <DrainButton machine={machine} scene={scene} />
       </DialogHeading>
       <Tags spans={machineStatusLabels(machine)} />
-      <ProblemBanners banners={banners.filter(({ node }) => node === nodeId)} />
+      <ProblemBanners banners={banners.filter(({ node }) => node === nodeId)} scene={scene} />
       <FactList of={facts} />
       {isMachineOnline(machine) && <UsageMeters of={buildUsageMeters(machine)} />}
       {isMachineOnline(machine) && gpus.map((gpu) => <GpuDetails key={gpu.uuid} gpu={gpu} scene={scene} />)}

@@ -8,13 +8,15 @@ import {
 } from '../../../overview/render/index.ts'
 import { buildDialogLink, usePolledCall } from '../live.ts'
 import { Tags, TextWithCode } from '../parts.tsx'
+import type { DashboardContext } from '../scene.ts'
+import { ScheduleControls } from '../schedules.tsx'
 import { ReasonList } from '../tasks.tsx'
 import { NodeErrorBanner } from './parts.tsx'
 
 /** The poll interval of the model list. It is long, because each poll queries every model server. */
 const MODELS_POLL_MS = 10_000
 
-export function Schedules(): VNode {
+export function Schedules({ scene }: { scene: DashboardContext }): VNode {
   const { value, failure } = usePolledCall('schedules', {})
   return (
     <section aria-label="Schedules" class="wide stack">
@@ -22,7 +24,7 @@ export function Schedules(): VNode {
       {value && (
         <ul class="card">
           {value.schedules.map((schedule) => (
-            <Schedule key={schedule.name} {...schedule} />
+            <Schedule key={schedule.name} schedule={schedule} scene={scene} />
           ))}
           {value.schedules.length === 0 && (
             <li class="dim">
@@ -35,7 +37,14 @@ export function Schedules(): VNode {
   )
 }
 
-function Schedule({ name, when, next, problem, runs: [last, ...earlier] }: ScheduleSummary): VNode {
+function Schedule({ schedule, scene }: { schedule: ScheduleSummary; scene: DashboardContext }): VNode {
+  const {
+    name,
+    when,
+    next,
+    problem,
+    runs: [last],
+  } = schedule
   return (
     <li class="service">
       <div class="subject">
@@ -46,14 +55,7 @@ function Schedule({ name, when, next, problem, runs: [last, ...earlier] }: Sched
       <p>{next}</p>
       <div>
         {last === undefined ? <p class="dim">has not run yet</p> : <Run {...last} />}
-        {earlier.length > 0 && (
-          <details>
-            <summary class="dim">Earlier runs</summary>
-            {earlier.map((run) => (
-              <Run key={run.run} {...run} />
-            ))}
-          </details>
-        )}
+        <ScheduleControls schedule={schedule} scene={scene} />
         {problem !== undefined && <ReasonList of={[problem]} />}
       </div>
     </li>

@@ -82,7 +82,7 @@ export function writeKeptPaths({ stateFile }: Workspace, { keep, kept }: Kept): 
   if (text !== (readNonEmptyText(stateFile('kept')) ?? '\0\0')) replaceFileSync(stateFile('kept'), text)
 }
 
-interface Filling {
+export interface Filling {
   readonly workspace: Workspace
   readonly record: FolderCopyIndex
   readonly from: TransferSource
@@ -175,7 +175,7 @@ export async function syncFolderCopy(
 }
 
 /** @returns the `stat` values afterwards. */
-function setMode(folder: string, entry: Exclude<Entry, { kind: 'link' }>): Stats {
+export function setMode(folder: string, entry: Exclude<Entry, { kind: 'link' }>): Stats {
   const location = `${folder}/${entry.path}`
   const stats = lstatSync(location)
   if (stats.isSymbolicLink() || (stats.mode & 0o7777) === modeOf(entry)) return stats
@@ -184,7 +184,7 @@ function setMode(folder: string, entry: Exclude<Entry, { kind: 'link' }>): Stats
 }
 
 /** Deletes `__pycache__` next to updated `.py` files. Python checks only size and whole-second mtime, so it can miss a quick branch switch. */
-function removeBytecode(folder: string, { files }: FolderChanges, record: FolderCopyIndex): void {
+export function removeBytecode(folder: string, { files }: FolderChanges, record: FolderCopyIndex): void {
   const caches = files.flatMap(({ entry: { path } }) =>
     path.endsWith('.py') ? path.replace(/[^/]*$/, '__pycache__') : [],
   )
@@ -315,7 +315,7 @@ class Copy {
  * Chooses mtimes so that build tools notice updated files. A file edited while the previous command was still building would look older
  * than the build output, so it gets that command's end time. The order of the mtimes is preserved.
  */
-function mtimesFor({ stateFile }: Workspace, { files }: FolderChanges): MtimeChooser | undefined {
+export function mtimesFor({ stateFile }: Workspace, { files }: FolderChanges): MtimeChooser | undefined {
   const endedMs = statIfExists(stateFile('ended'))?.mtimeMs
   if (endedMs === undefined) return undefined
   const older = files.filter(({ entry, present }) => present !== undefined && entry.mtimeMs <= endedMs)

@@ -24,8 +24,8 @@ import {
 } from '../disk.ts'
 import type { CleanUpRequest, CleanUpSummary, StoredFilesListing } from '../operations.ts'
 
-/** The names of a workspace's state folder and of two files in it. They must match the layout in `Workspaces`. */
-const [STATE_FOLDER, HOLDER, NAME] = ['.populi', 'execution', 'name']
+/** The names of a workspace's state folder and of three files in it. They must match the layout in `Workspaces`. */
+const [STATE_FOLDER, HOLDER, NAME, SERVER] = ['.populi', 'execution', 'name', 'server']
 /** This file marks the results of a cancelled task. Only versions up to 0.4 read the expiry time in it. */
 const UNTIL = 'until'
 
@@ -53,7 +53,8 @@ export class TaskFileStorage {
       const size = await sizeOnDisk(root, (path) => {
         if (isRepositoryName(basename(path))) onRepository?.(id, relative(root, path))
       })
-      copies.push({ id, name, usedUnixMs, isTaken, ...size })
+      const isOfServer = existsSync(join(root, STATE_FOLDER, SERVER))
+      copies.push({ id, name, usedUnixMs, isTaken, ...(isOfServer && { isOfServer }), ...size })
     }
     const results: StoredFilesListing['results'] = []
     for (const id of listFolderIfExists(this.at('held'))) {
@@ -113,8 +114,15 @@ export class TaskFileStorage {
     writeFileSync(this.at('held', escapeIdAsFolderName(execution), UNTIL), String(unixMs))
   }
 
+  async deleteCopy(id: string): Promise<void> {
+    this.discard('workspaces', id)
+    await removeTreeAsync(this.at('deleted'))
+  }
+
   private holderOf(id: string): string | undefined {
-    return readNonEmptyText(this.at('workspaces', id, STATE_FOLDER, HOLDER))
+    const read = (name: string): string | undefined =>
+      readNonEmptyText(this.at('workspaces', id, STATE_FOLDER, name))
+    return read(HOLDER) ?? read(SERVER)
   }
 
   /** Moves a folder to `deleted` for later removal. Deleting in place is slow and could expose a half-deleted folder. */

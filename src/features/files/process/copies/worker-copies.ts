@@ -66,6 +66,7 @@ import { trimLostAppends } from './lost-appends.ts'
 import { RecentResults } from './recent-results.ts'
 import { restoreResultsToCopy } from './restored-results.ts'
 import { LOG_FILE_PATTERN, restoreOtherFiles, restoreRecentCheckpoints } from './resumed-files.ts'
+import { readServerState, recordDownloadedVersions, updateServerCopy } from './server-copy.ts'
 import { discardInterruptedSetup, recordWhatSetupMade } from './setup-record.ts'
 import type { TaskFileStorage } from './task-file-storage.ts'
 import { folderIdOf, type Workspace, Workspaces } from './workspaces.ts'
@@ -94,8 +95,8 @@ export class WorkerCopies {
     this.kept = kept
   }
 
-  greet({ workspace: id, name, execution }: FilesOpRequest<'greet'>): Uint8Array {
-    const workspace = this.workspaces.take(id, name, execution)
+  greet({ workspace: id, name, execution, server }: FilesOpRequest<'greet'>): Uint8Array {
+    const workspace = this.workspaces.take(id, name, execution, server)
     const record = this.recordOf(workspace)
     const greeting = greetForCopy(
       workspace,
@@ -111,14 +112,16 @@ export class WorkerCopies {
     const { workspace: id, name, execution, from, isMember = false, resumes, syncsLater = false } = request
     const workspace =
       (this.greetings.has(execution) && this.workspaces.of(execution)) ||
-      this.workspaces.take(id, name, execution)
+      this.workspaces.take(id, name, execution, request.server)
     try {
+      const isUpdate = this.workspaces.serverAt(workspace.place) !== undefined
+      if (isUpdate) this.discardLatestSetup(workspace)
       const record = this.recordOf(workspace)
       const left = resumes && this.held.find(resumes.execution)
       const greeted = this.greetings.get(execution)
       const isAnswered = from.opening !== undefined && greeted !== undefined && greeted.old === record.whole
       this.greetings.delete(execution)
-      const filled = await syncFolderCopy(
+      const filled = await (isUpdate ? updateServerCopy : syncFolderCopy)(
         {
           workspace,
           record,
@@ -143,6 +146,7 @@ export class WorkerCopies {
       }
       this.syncs.delete(record)
       if (!syncsLater) await record.barrier.sync()
+      if (request.server !== undefined) this.workspaces.reserveForServer(workspace, request.server)
       rmSync(workspace.stateFile('filling'))
       this.workspaces.addState(workspace, record.barrier)
       // After a failure, the record is read again without its seal.
@@ -229,6 +233,8 @@ export class WorkerCopies {
 
   async collect(request: FilesOpRequest<'collect'>): Promise<CollectedResults> {
     const { execution, keptMs = LIMITS.resultsKeptMs, isInterrupted, hasCheckpoints } = request
+    const server = this.workspaces.ofServer(execution)
+    if (server !== undefined) return this.leaveServerCopy(server, execution)
     const workspace = this.workspaces.of(execution)
     // A member's results stay in a shared copy. And a manifest that calls checkpoints complete must not reach the disk before them.
     if (workspace && (hasCheckpoints || this.workspaces.holders(workspace.place).length > 1))
@@ -254,6 +260,42 @@ export class WorkerCopies {
       ...(folders > 0 && { folders }),
       ...(stays.length > 0 && { stays }),
     }
+  }
+
+  /** Counts the data of a server, which stays where it is. */
+  private leaveServerCopy(workspace: Workspace, execution: string): CollectedResults {
+    this.discardLatestSetup(workspace)
+    writeFileSync(workspace.stateFile('ended'), '')
+    this.workspaces.giveBack(execution)
+    const { entries, deleted } = this.listServerData(workspace)
+    return { ...sizeOf(entries), deleted: deleted.slice(0, LIMITS.deletedNamesMax) }
+  }
+
+  private listServerData(workspace: Workspace): { entries: Entry[]; deleted: string[] } {
+    const { entries, gone } = findCopyChanges(workspace.folder, this.stateOf(workspace).before, {})
+    for (const { path } of entries) gone.delete(path)
+    return { entries: this.withKnownModes(workspace, entries), deleted: [...gone] }
+  }
+
+  private serverTree(workspace: Workspace, hasEnded: boolean): ServedTree {
+    const [{ folder }, { entries, deleted }, { about }] = [
+      workspace,
+      this.listServerData(workspace),
+      this.stateOf(workspace),
+    ]
+    recordDownloadedVersions(workspace, entries)
+    const unseen = [...(about.unseen ?? []), ...readServerState(workspace).refused]
+    const tree = { folder, within: folder, entries, deleted: hasEnded ? deleted : [] }
+    return new ServedTree({ ...tree, about: { ...about, unseen }, tolerates: 'changes' })
+  }
+
+  async deleteServerCopy({ server }: FilesOpRequest<'deleteServerCopy'>): Promise<null> {
+    const place = this.workspaces.findServerPlace(server)
+    if (place === undefined) return null
+    for (const execution of this.workspaces.holders(place)) this.workspaces.giveBack(execution)
+    this.dropRecord(place)
+    await this.kept.deleteCopy(place)
+    return null
   }
 
   /** Collects the results and frees the copies of all executions not listed. Those are orphans: the node stopped, or their end is unproven. */
@@ -282,7 +324,7 @@ export class WorkerCopies {
       // An execution that still waits for its whole list has not looked at the copy yet.
       const isUntouched = (holder: string): boolean =>
         this.greetings.has(holder) && this.greetings.get(holder)?.wishes.changes === undefined
-      if (this.workspaces.holders(place).every(isUntouched))
+      if (this.workspaces.holders(place).every(isUntouched) && !this.workspaces.serverAt(workspace.place))
         restoreResultsToCopy(workspace, held.folder, files)
       else for (const entry of files) if (entry.size >= MiB) saveFileForReuse(workspace, held.folder, entry)
     }
@@ -291,6 +333,8 @@ export class WorkerCopies {
 
   /** Returns the stored results of a finished execution, ready to serve. @throws CodedError `files.forgotten` */
   heldTree(execution: string): ServedTree {
+    const server = this.workspaces.ofServer(execution)
+    if (server !== undefined) return this.serverTree(server, true)
     if (this.workspaces.of(execution) === undefined && this.held.find(execution) === undefined) {
       const workspace = this.workspaces.at(this.held.placeOf(execution))
       const isLast = workspace && this.workspaces.wasLastUsedBy(workspace.place, execution)
@@ -301,6 +345,8 @@ export class WorkerCopies {
 
   /** Returns the files that a running execution has created or changed so far. @throws CodedError `files.forgotten` */
   madeTree(execution: string): ServedTree {
+    const server = this.workspaces.ofServer(execution)
+    if (server !== undefined) return this.serverTree(server, false)
     const workspace = this.workspaceOf(execution)
     const { before, about } = this.stateOf(workspace)
     const entries = this.withKnownModes(workspace, findCopyChanges(workspace.folder, before, {}).entries)
@@ -323,6 +369,7 @@ export class WorkerCopies {
     const [{ folder }, record, chosen] = [workspace, this.recordOf(workspace), new Set(only)]
     const entries = withAncestors(this.listMade(scope).filter(({ path }) => chosen.has(path)))
     const about = { basis: record.hash, seen: entries.flatMap(({ path }) => record.entryAt(path) ?? []) }
+    if (this.workspaces.serverAt(workspace.place)) recordDownloadedVersions(workspace, entries)
     const gone = deleted.filter((path) => record.entryAt(path) === undefined)
     return new ServedTree({ folder, within: folder, entries, deleted: gone, about, tolerates: 'changes' })
   }

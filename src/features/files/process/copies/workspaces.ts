@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:f
 import { basename, dirname, join } from 'node:path'
 import { LIMITS, limitExceeded } from '../../../../base/index.ts'
 import { replaceFileSync } from '../../../../os/index.ts'
-import { STATE_FOLDER_NAME as STATE_FOLDER } from '../../core/index.ts'
+import { isOfAllAttempts, STATE_FOLDER_NAME as STATE_FOLDER } from '../../core/index.ts'
 import type { WriteBarrier } from '../barrier.ts'
 import {
   escapeIdAsFolderName,
@@ -28,7 +28,8 @@ export interface Workspace {
       | 'synced'
       | 'changes'
       | 'spare'
-      | 'part',
+      | 'part'
+      | 'server-files',
   ) => string
   /** The folder in which the command runs. */
   readonly folder: string
@@ -49,6 +50,8 @@ export interface Workspace {
  *   <id>/.populi/kept        paths that stay in the folder although they were not uploaded
  *   <id>/.populi/returned    results that were put back after their download
  *   <id>/.populi/filling     exists while files arrive; the times of `filled` and `ended` are those of the last command
+ *   <id>/.populi/server      the key of the server whose data this is, and for which the workspace is reserved
+ *   <id>/.populi/server-files  what an update has to know (`server-copy.ts`)
  *   <id>/.populi/synced      at its time, the command was running and its complete checkpoints were on disk
  */
 export class Workspaces {
@@ -63,9 +66,15 @@ export class Workspaces {
         this.taken.set(execution, place)
   }
 
-  /** Assigns a free workspace to an execution. A repeated call for that execution returns the same workspace. */
-  take(id: string, name: string, execution: string): Workspace {
-    const place = this.taken.get(execution) ?? this.placesOf(id).find((one) => this.holders(one).length === 0)
+  /**
+   * Assigns a free workspace to an execution. A repeated call for that execution returns the same workspace.
+   * @param server the key of a server, which gets its own workspace again. No other execution of it may be running.
+   */
+  take(id: string, name: string, execution: string, server?: string): Workspace {
+    const own = server && this.findServerPlace(server, id)
+    for (const earlier of own ? this.holders(own) : []) if (earlier !== execution) this.giveBack(earlier)
+    const isFree = (one: string): boolean => this.holders(one).length === 0 && !this.serverAt(one)
+    const place = this.taken.get(execution) ?? (own || this.placesOf(id).find(isFree))
     const max = LIMITS.workspaceCopiesMax
     if (place === undefined)
       throw limitExceeded('the number of commands that run in the same folder', max + 1, max)
@@ -84,9 +93,31 @@ export class Workspaces {
 
   claim({ workspace: id, execution, copy }: FilesOpRequest<'claim'>): boolean {
     const place = basename(dirname(copy))
-    if (!this.isCopyOf(place, id) || this.holders(place).some((one) => one !== execution)) return false
+    if (!this.isCopyOf(place, id) || this.serverAt(place)) return false
+    if (this.holders(place).some((one) => one !== execution)) return false
     this.taken.set(execution, place)
     return Boolean(this.take(id, basename(copy), execution))
+  }
+
+  serverAt(place: string): string | undefined {
+    return this.readState(place, 'server')
+  }
+
+  reserveForServer({ place }: Workspace, server: string): void {
+    if (this.serverAt(place) === undefined) replaceFileSync(this.statePath(place, 'server'), server)
+  }
+
+  findServerPlace(server: string, id?: string): string | undefined {
+    const places = listFolderIfExists(this.root).filter((one) => id === undefined || this.isCopyOf(one, id))
+    return places.find((one) => this.serverAt(one) === server)
+  }
+
+  /** The workspace of a server, which an execution holds or has held last. */
+  ofServer(execution: string): Workspace | undefined {
+    const held = this.taken.get(execution)
+    const places = held === undefined && isOfAllAttempts(execution) ? listFolderIfExists(this.root) : []
+    const place = held ?? places.find((one) => this.wasLastUsedBy(one, execution))
+    return place !== undefined && this.serverAt(place) ? this.at(place) : undefined
   }
 
   /** The folders of all copies of the same folder, the first one first. */
@@ -172,7 +203,7 @@ export class Workspaces {
     return join(this.root, place, STATE_FOLDER, name)
   }
 
-  private readState(place: string, what: 'execution' | 'name' | 'last'): string | undefined {
+  private readState(place: string, what: 'execution' | 'name' | 'last' | 'server'): string | undefined {
     return readNonEmptyText(this.statePath(place, what))
   }
 }

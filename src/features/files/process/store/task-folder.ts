@@ -154,7 +154,7 @@ class TaskFolder {
     const revision = about?.basis === undefined ? 0 : this.revisionOf(about.basis)
     const [unseen, known] = [new Set(about?.unseen), new Map(this.tree.hashes)]
     const first = (revision === undefined ? [] : this.layers.entries(revision, paths)).filter(
-      (entry) => !isOptional(entry) || (about?.basis !== undefined && !unseen.has(entry.path)),
+      (entry) => !unseen.has(entry.path) && (!isOptional(entry) || about?.basis !== undefined),
     )
     const later = own && [...paths, ...ancestorFoldersOf(paths)].flatMap((path) => own.get(path) ?? [])
     const all = indexByPath([...first, ...(later ?? [])])

@@ -1,0 +1,158 @@
+/** The copy of a server with a key, in which its data stays from one task to the next. */
+
+import { renameSync } from 'node:fs'
+import { z } from 'zod'
+import { LIMITS, notice } from '../../../../base/index.ts'
+import { replaceFileSync } from '../../../../os/index.ts'
+import {
+  compareFolder,
+  type Entry,
+  type FileStamps,
+  indexByPath,
+  isAtOrBelow,
+  isFile,
+  isSameEntry,
+  isSameVersion,
+  pathsOf,
+  planServerUpdate,
+  type ServerCopyFacts,
+} from '../../core/index.ts'
+import { readNonEmptyText, statIfExists } from '../disk.ts'
+import type { SyncedWorkspace } from '../operations.ts'
+import { isDatabase } from '../placing/versions.ts'
+import { applyChanges } from '../transfer/pull.ts'
+import { type FilesOperationContext, IncomingTreeTransfer } from '../transfer/transfer.ts'
+import { walk } from '../walk.ts'
+import { type Filling, mtimesFor, readKeptPaths, removeBytecode, setMode, writeKeptPaths } from './fill.ts'
+import type { Workspace } from './workspaces.ts'
+
+/** The stamps with which a record lists a path that the server has written. No file has them. */
+const OF_SERVER: FileStamps = { size: 0, mtimeMs: 0, ctimeMs: 0, ino: 1 }
+const JOURNAL_SUFFIXES = ['-wal', '-journal']
+/** A download can fail or wait at a keeper, so the user may have an older one. */
+const DOWNLOADED_VERSIONS_MAX = 3
+
+const stateSchema = z.object({
+  /** The paths that an unfinished update writes. What it leaves there is not the server's. */
+  updating: z.array(z.string()).default([]),
+  /** The uploaded files that the server has not got. */
+  refused: z.array(z.string()).default([]),
+  downloaded: z.array(z.object({ path: z.string(), size: z.number(), mtimeMs: z.number() })).default([]),
+})
+type State = z.output<typeof stateSchema>
+
+export const readServerState = ({ stateFile }: Workspace): State =>
+  stateSchema.parse(JSON.parse(readNonEmptyText(stateFile('server-files')) ?? '{}'))
+
+function changeState(workspace: Workspace, change: Partial<State>): void {
+  const state = { ...readServerState(workspace), ...change }
+  replaceFileSync(workspace.stateFile('server-files'), JSON.stringify(state))
+}
+
+export function recordDownloadedVersions(workspace: Workspace, entries: readonly Entry[]): void {
+  const known = Map.groupBy(readServerState(workspace).downloaded, ({ path }) => path)
+  for (const { path, size, mtimeMs } of entries.filter(isFile)) {
+    const others = (known.get(path) ?? []).filter((one) => !isSameVersion(one, { size, mtimeMs }))
+    known.delete(path)
+    known.set(path, [...others, { path, size, mtimeMs }].slice(-DOWNLOADED_VERSIONS_MAX))
+  }
+  changeState(workspace, { downloaded: [...known.values()].flat().slice(-LIMITS.folderEntriesMax) })
+}
+
+/** Looks only at the paths of this upload and the last one, so the amount of data does not matter. */
+export async function updateServerCopy(
+  { workspace, record, from, greeting, findContent, preload }: Filling,
+  running: FilesOperationContext,
+): Promise<SyncedWorkspace> {
+  const { folder } = workspace
+  using transfer = await IncomingTreeTransfer.open(from, running, greeting)
+  const { placed, about: { keep = [], git, newer = [] } = {} } = transfer.told
+  const [state, before, wanted] = [readServerState(workspace), record.list(), placed.entries]
+  const [updating, downloaded] = [new Set(state.updating), Map.groupBy(state.downloaded, ({ path }) => path)]
+  const wantedPaths = new Set(pathsOf(wanted))
+  const known = new Set([...wantedPaths, ...before.folders, ...before.placed.keys(), ...updating])
+  const found = indexByPath(walk(folder, (path) => !known.has(path)))
+  const isChanged = (path: string, now: Entry | undefined): boolean => {
+    const [uploaded, stamps] = [record.entryAt(path), before.placed.get(path)]
+    if (updating.has(path)) return false
+    if (now === undefined) return stamps !== undefined
+    return isFile(now) && isFile(uploaded)
+      ? !stamps || !isSameVersion(stamps, now)
+      : !isSameEntry(now, uploaded)
+  }
+  const hasNewJournal = (path: string): boolean =>
+    JOURNAL_SUFFIXES.map((suffix) => path + suffix).some((journal) =>
+      known.has(journal) ? isChanged(journal, found.get(journal)) : statIfExists(`${folder}/${journal}`),
+    )
+  const facts: ServerCopyFacts = {
+    uploaded: (path) => record.entryAt(path),
+    found: (path) => found.get(path),
+    isWritten: (path) => isChanged(path, found.get(path)) || (isFile(found.get(path)) && hasNewJournal(path)),
+    isDatabase: (path) => isFile(found.get(path)) && isDatabase(`${folder}/${path}`),
+    downloaded: (path) => downloaded.get(path) ?? [],
+  }
+  const decisions = planServerUpdate(wanted, facts)
+  const decided = (...kinds: string[]): string[] =>
+    pathsOf(wanted.filter((_, at) => kinds.includes(decisions[at] ?? '')))
+  const [staying, moving] = [new Set(decided('stay', 'refuse')), decided('move_aside')]
+  const isReplaceable = ({ path }: Entry): boolean =>
+    !staying.has(path) &&
+    !facts.isWritten(path) &&
+    !moving.some((root) => isAtOrBelow(path, root)) &&
+    (wantedPaths.has(path) || !keep.some((root) => isAtOrBelow(path, root)))
+  const isCommonFolder = ({ kind, path }: Entry): boolean =>
+    kind === 'folder' && wantedPaths.has(path) && !moving.includes(path)
+  const present = [...found.values()].filter((one) => isReplaceable(one) || isCommonFolder(one))
+  const all = compareFolder(wanted, present, (path) => record.find(path))
+  const isUploaded = ({ path }: Entry): boolean => !staying.has(path)
+  const changes = {
+    ...all,
+    remove: all.remove.filter(isUploaded),
+    folders: all.folders.filter(isUploaded),
+    links: all.links.filter(isUploaded),
+    files: all.files.filter((one) => isUploaded(one.entry) && (!one.entry.isOptional || one.present)),
+  }
+  const stillRefused = state.refused.filter((path) => staying.has(path))
+  const notices = notice('files.database_stays', { paths: decided('refuse') })
+  const moved: string[] = []
+  const moveAway = (path: string): void => {
+    let count = 1
+    while (statIfExists(`${folder}/${path}.kept-${count}`)) count++
+    renameSync(`${folder}/${path}`, `${folder}/${path}.kept-${count}`)
+    record.barrier.add(folder, [`${path}.kept-${count}`])
+    moved.push(path)
+    notices.push(...notice('files.moved_on_worker', { path, as: `${path}.kept-${count}` }))
+  }
+  for (const path of moving) moveAway(path)
+  // An old name that a power cut brought back would count as a leftover of this update.
+  if (moved.length > 0) await record.barrier.sync()
+  changeState(workspace, {
+    updating: [
+      ...new Set([...updating, ...pathsOf([...changes.links, ...changes.files.map(({ entry }) => entry)])]),
+    ],
+    refused: [...new Set([...stillRefused, ...decided('refuse')])],
+  })
+  writeKeptPaths(workspace, { ...readKeptPaths(workspace), keep })
+  removeBytecode(folder, changes, record)
+  for (const { index } of changes.files) placed.unset(index)
+  for (const [index, { path }] of wanted.entries()) if (staying.has(path)) placed.set(index, OF_SERVER, false)
+  const { bytes } = await applyChanges(transfer, changes, {
+    folder,
+    placed,
+    entries: wanted.map((entry) => (isUploaded(entry) ? entry : { kind: 'folder', path: entry.path })),
+    record: workspace.record,
+    barrier: record.barrier,
+    moveAway,
+    copiesModes: true,
+    findContent,
+    mtimeOf: mtimesFor(workspace, changes),
+    preload,
+  })
+  for (const entry of changes.folders) setMode(folder, entry)
+  record.reset(placed)
+  await record.barrier.sync()
+  changeState(workspace, { updating: [] })
+  notices.push(...notice('files.not_in_snapshot', { paths: newer }))
+  const texts = notices.slice(0, LIMITS.folderWarningsMax).map(({ text }) => text)
+  return { folder, files: changes.files.length, bytes, ...(git && { git }), notices: texts }
+}

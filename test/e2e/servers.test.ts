@@ -1,0 +1,130 @@
+/** Updates and crash loops of servers on real nodes. They are typed on a laptop, and run on desk. */
+import { appendFileSync, existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { TestMesh } from './support/mesh.ts'
+import { UserShell } from './support/user-shell.ts'
+
+let mesh: TestMesh
+
+beforeAll(async () => {
+  mesh = await TestMesh.form(['nas', 'laptop', 'desk'], { POPULI_LEASE_TTL_MS: '120000' })
+})
+afterAll(() => mesh?.end())
+
+const submit = (name: string, keeper: string) =>
+  `populi submit --files --on desk --keeper ${keeper} --restart always --name ${name} --`
+
+const ADD_ROW = `import sqlite3, sys, time
+db = sqlite3.connect("app.db", isolation_level=None)
+db.executescript("pragma journal_mode=wal; create table if not exists t (n); insert into t values (1)")
+print("rows", *db.execute("select count(*) from t").fetchone(), open("version").read().strip(), flush=True)
+time.sleep(int(sys.argv[1]))`
+
+it.each(['here', 'nas'])(
+  'keeper %s: a database outlasts restart, cancel, retry and submit',
+  async (keeper) => {
+    const user = new UserShell(mesh.get('laptop'))
+    const name = `db-${keeper}`
+    const serve = `${submit(name, keeper)} python3 app.py 999`
+    const shows = (text: string) => user.until(`populi logs ${name}`, text)
+    await user.does(
+      `cat > app.py <<'E'\n${ADD_ROW}\nE\necho 'app.*db*' > .gitignore; echo v1 > version; python3 app.py 0; ${serve}`,
+    )
+    await shows('rows 1 v1')
+
+    expect((await user.does(`echo v2 > version; python3 app.py 0; populi restart ${name}`)).err).toBe('')
+    await shows('rows 2 v2')
+
+    expect(await user.out(`populi cancel ${name}`)).toContain('downloaded')
+    expect((await user.does(`echo v3 > version; populi retry ${name}`)).err).not.toMatch(
+      /lacks|--get|saved as/,
+    )
+    await shows('rows 3 v3')
+
+    const tried = await user.does(
+      `rm app.*db*; populi files ${name} --get; python3 app.py 0; python3 app.py 0; populi restart ${name}`,
+    )
+    await shows('rows 4 v3')
+    expect(tried.err + (await user.out(`populi logs ${name} 2>&1`))).toContain(
+      'the server keeps its own database',
+    )
+
+    await user.does(`populi cancel ${name}; rm app.*db*; populi files --on desk --delete; ${serve}`)
+    await shows('rows 5 v3')
+
+    await user.does(`populi cancel ${name}; populi files ${name} --delete; rm app.*db*; ${serve}`)
+    await shows('rows 1 v3')
+    await user.does(`populi cancel ${name}`)
+  },
+)
+
+it('an update replaces the code, and leaves what the server has written, deleted and committed', async () => {
+  const user = new UserShell(mesh.get('laptop'))
+  const script = `[ -e began ] || { echo server | tee both theirs gone-here > began; rm deleted; git init -q wiki; mkdir -m 700 data; }
+    grep -r . --exclude-dir=.git . | sort; ls -d wiki/.git; stat -c %a data; echo end; exec sleep 999`
+  await user.does(`mkdir old; for name in code both theirs deleted gone-here old/code; do echo first > $name; done
+    ${submit('files', 'nas')} sh -c '${script}'`)
+  await user.until('populi logs files', 'end')
+  await user.does('echo edit | tee code both > new; rm -r old gone-here; mkdir data; populi restart files')
+  const expected = [
+    'began:server',
+    'both.kept-1:server',
+    'both:edit',
+    'code:edit',
+    'gone-here:server',
+    'new:edit',
+    'theirs:server',
+  ]
+  const printed = [...expected.map((line) => `./${line}`), 'wiki/.git', '700', 'end'].join('\n')
+  await user.until('populi logs files', 'end')
+  expect(await user.does('populi logs files')).toEqual({
+    code: 0,
+    out: printed,
+    err: 'populi: the both that was made on the worker is now called both.kept-1\n',
+  })
+
+  await user.does(
+    `populi files files --get; populi exec files -- sh -c 'echo newer > theirs'; populi restart files`,
+  )
+  await user.until('populi logs files', 'end')
+  expect(await user.does('populi logs files')).toEqual({
+    code: 0,
+    out: printed.replace('theirs:server', 'theirs:newer'),
+    err: '',
+  })
+  await user.does('populi cancel files')
+})
+
+it('a second server with the same name has data of its own, and other tasks get none', async () => {
+  const user = new UserShell(mesh.get('laptop'))
+  const serve = `${submit('twin', 'here')} sh -c 'echo >> starts; wc -l < starts; exec sleep 999'`
+  const ids = [await user.out(serve), await user.out(serve)]
+  for (const id of ids) await user.until(`populi logs ${id}`, /^1$/)
+  expect(await user.out('populi run --files --on desk -- ls')).toBe('')
+  expect((await user.type('populi restart last')).code).toBe(4)
+  await user.does(`populi cancel ${ids.join(' ')}`)
+})
+
+it('a crash loop is a problem on every admin, notifies once, and ends with an update', async () => {
+  const [user, other] = [new UserShell(mesh.get('laptop')), new UserShell(mesh.get('desk'))]
+  const messages = join(mesh.folder, 'messages')
+  appendFileSync(
+    join(mesh.get('desk').dataDir, 'populi.toml'),
+    `\n[[notify]]\ntype = "command"\ncommand = ["sh", "-c", "cat >> ${messages}"]
+[[reaction]]\non = ["task:failed"]\nranLongerThan = "5m"\ndo = { notify = "command" }\n`,
+  )
+  await other.does('populi reload')
+  await user.does(`echo 'import flusk' > app.py; ${submit('loop', 'nas')} python3 app.py`)
+  const problem = "server loop keeps ending with exit code 1 (ModuleNotFoundError: No module named 'flusk')"
+  await user.until('populi status', problem)
+  await other.until('populi doctor', problem)
+  await expect.poll(() => existsSync(messages)).toBe(true)
+
+  await user.does(`echo 'import time; time.sleep(999)' > app.py; populi restart loop`)
+  await other.until('populi status | grep -c problem', '0')
+  expect(readFileSync(messages, 'utf8').trim()).toBe(
+    'The server "loop" on desk keeps ending with exit code 1.',
+  )
+  await user.does('populi cancel loop')
+})
