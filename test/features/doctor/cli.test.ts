@@ -403,6 +403,13 @@ describe('no fault is', () => {
       'a node that was stopped in good order',
       { member: { there: [trial({ outcome: 'refused' })], back: undefined }, view: { status: 'left' } },
     ],
+    [
+      'a retired machine that runs no node',
+      {
+        member: { there: [trial({ outcome: 'refused' })], back: undefined },
+        view: { status: 'dead', orders: { ...attic({}).orders, retired: true } },
+      },
+    ],
     ['a member of version 0.1', { member: { back: undefined, isTooOld: true } }],
   ])('%s', async (_, given) => {
     expect(await doctor(controlOf(given))).toMatchObject({

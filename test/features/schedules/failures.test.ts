@@ -257,3 +257,21 @@ it('a run that reserves cores starts although a sweep of another machine keeps a
   expect(scene.results()).toEqual(['completed'])
   sized.judge()
 })
+
+it('a schedule whose only machine is dead is a problem before its next run, until the machine is back', async () => {
+  const scene = await Scene.start(THREE)
+  const { mesh } = scene
+  await scene.add('desk', '--on attic -- lines 1 1', '@daily')
+  const problems = () =>
+    mesh
+      .get('desk')
+      .node.hooks.all('problems')
+      .flatMap((list) => list().map(({ code }) => code))
+  expect(problems()).toEqual([])
+  mesh.kill('attic')
+  await mesh.time.run(120_000)
+  expect(problems()).toEqual(['problem.schedule_stuck'])
+  await mesh.boot('attic')
+  await mesh.time.run(120_000)
+  expect(problems()).toEqual([])
+})
