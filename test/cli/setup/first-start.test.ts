@@ -153,7 +153,7 @@ test.each([
   const { code, err } = await cli(argv, { ...terminal, ...setup })
   expect(code).toBe(3)
   expect(err).toContain('there is no node in /d')
-  expect(err).not.toContain('Invite from')
+  expect(err).not.toContain(INVITE_OR_ENTER)
   expect(made).toEqual([])
 })
 

@@ -46,12 +46,13 @@ it('lists copies and results with their sizes', async () => {
   write('workspaces/desk-1/.populi/execution', '4711-3-key')
   write('held/4712-4-key/manifest')
   write('held/4712-4-key/tree/model.pt')
-  const { copies, results, roomBytes } = await kept.list([])
+  const { copies, results, disk, roomBytes } = await kept.list([])
   expect(copies).toMatchObject([{ id: 'desk-1', name: 'thesis', files: 3, isTaken: true }])
   expect(copies[0]?.bytes).toBeGreaterThanOrEqual(10_000)
   expect(results).toMatchObject([{ execution: '4712-4-key', files: 1 }])
   expect(results[0]?.leftMs).toBe(LIMITS.resultsKeptMs)
-  expect(roomBytes).toBeGreaterThanOrEqual(0)
+  expect(roomBytes).toBeGreaterThan(0)
+  expect(roomBytes).toBeLessThanOrEqual(disk.totalBytes / 5)
 })
 
 it('names the repositories in the copies that it deletes', async () => {
