@@ -39,6 +39,7 @@ export async function applyArrayOptions(
   if (maxArgs !== undefined && each === undefined)
     throw invalidInput('--max-args', `${maxArgs}`, 'the option --each beside it')
   if (kind === undefined) return request
+  const limits = { atOnce, maxFailures }
   refuseConflictingOptions(kind, {
     ...(other && { [other]: true }),
     ...(everywhere && { '--on': request.on, '--fallback': request.fallback, '--machines': request.machines }),
@@ -48,18 +49,18 @@ export async function applyArrayOptions(
     const { groupLines, preparePerLineCommand, readEachOptionLines } = await import('./each-lines.ts')
     const argv = preparePerLineCommand(request.argv, maxArgs)
     const lines = groupLines(await readEachOptionLines(cli.io, each), maxArgs)
-    return { ...request, argv, array: { indices: [[1, lines.length]], atOnce, maxFailures, maxArgs, lines } }
+    return { ...request, argv, array: { indices: [[1, lines.length]], ...limits, maxArgs, lines } }
   }
   if (array !== undefined) {
     const isOlder = atOnce === undefined && (await isOlderNode(cli, '0.3'))
     return {
       ...request,
-      array: { indices: array.indices, atOnce: isOlder ? OLDER_AT_ONCE : atOnce, maxFailures },
+      array: { indices: array.indices, ...limits, ...(isOlder && { atOnce: OLDER_AT_ONCE }) },
     }
   }
   await checkNodeSupportsOptions(cli, { '--everywhere': true }, '0.3')
   const machines = await lendingMachines(cli, request)
-  return { ...request, array: { indices: [[1, machines.length]], atOnce, maxFailures, machines } }
+  return { ...request, array: { indices: [[1, machines.length]], ...limits, machines } }
 }
 
 /** Warns about GNU parallel placeholders that will not be replaced. Arguments with spaces are skipped, because braces are normal in inline scripts. */

@@ -117,6 +117,7 @@ export {
   minJournalledOutputEnd,
   newTaskRecord,
   outputEndOf,
+  pickArrayRequest,
   type TaskHistoryEntry,
   type TaskRecord,
   type TaskSpec,

@@ -142,11 +142,22 @@ export const arrayInputsSchema = z.object({
   machines: z.array(branded<NodeId>()).readonly().optional(),
 })
 
-const arraySchema = arrayInputsSchema.extend({
+const arrayRequestSchema = arrayInputsSchema.extend({
   /** The maximum number of members that run at once. Absent: as many as fit. */
   atOnce: z.number().optional(),
   /** No further member starts once this many have ended without success. */
   maxFailures: z.number().optional(),
+})
+
+/** The fields that an array's request and its record share, without those that are not set. */
+export const pickArrayRequest = <Array extends z.output<typeof arrayRequestSchema>>(
+  array: Array,
+): Pick<Array, keyof typeof arrayRequestSchema.shape> =>
+  Object.fromEntries(
+    Object.entries(array).filter(([name, value]) => name in arrayRequestSchema.shape && value !== undefined),
+  ) as Array
+
+const arraySchema = arrayRequestSchema.extend({
   /** `open`: the positions of the unfinished members. `next`: the position of the next member to create. */
   open: z.array(z.number()),
   next: z.number(),

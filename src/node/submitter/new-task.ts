@@ -2,7 +2,12 @@
 
 import { CodedError, invalidInput, isServer, type TaskId } from '../../base/index.ts'
 import type { TaskRecord } from '../../task/index.ts'
-import { createTaskArrayState, runsInSessionOrder, type TaskSpec } from '../../task/index.ts'
+import {
+  createTaskArrayState,
+  pickArrayRequest,
+  runsInSessionOrder,
+  type TaskSpec,
+} from '../../task/index.ts'
 import type { RunRequest } from '../control/views/task-view.ts'
 import { SMALL_MESH_ARRAY_CONCURRENCY } from './placing.ts'
 
@@ -53,15 +58,9 @@ function arrayOf({ array, demand = {}, fallback, mayBind, on }: RunRequest): Tas
     const accepts = 'none beside --array, whose members would replace or wait for the array'
     throw invalidInput('--queue', `${demand.queue}`, accepts)
   }
-  const { indices, lines, machines, maxFailures } = array
   // Whether array members may each reserve a core. Not if they must be able to fall back to this node, which tasks with a reservation never do.
   const mayFill = on === undefined || fallback !== 'local' || mayBind === true
-  const atOnce = array.atOnce ?? machines?.length ?? (mayFill ? undefined : SMALL_MESH_ARRAY_CONCURRENCY)
-  return createTaskArrayState({
-    indices,
-    ...(atOnce && { atOnce }),
-    ...(maxFailures && { maxFailures }),
-    ...(lines && { lines }),
-    ...(machines && { machines }),
-  })
+  const atOnce =
+    array.atOnce ?? array.machines?.length ?? (mayFill ? undefined : SMALL_MESH_ARRAY_CONCURRENCY)
+  return createTaskArrayState(pickArrayRequest({ ...array, atOnce }))
 }

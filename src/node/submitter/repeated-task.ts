@@ -5,6 +5,7 @@ import {
   type Command,
   commandOf,
   listIncompleteIndices,
+  pickArrayRequest,
   type TaskRecord,
   uploadedFolderOf,
 } from '../../task/index.ts'
@@ -52,12 +53,9 @@ export function buildRetryRequest(
     retryOf: taskId,
     submittedAfter: record.submittedAfter,
     array: array && {
+      ...pickArrayRequest(array),
       indices: collapseToRanges(onlyFailed ? listIncompleteIndices(array) : expandRanges(array.indices)),
-      atOnce: array.atOnce,
-      maxFailures: array.maxFailures,
-      lines: array.lines,
       ...(array.lines?.[0]?.includes('\0') && { maxArgs: array.lines[0].split('\0').length }),
-      machines: array.machines,
     },
     folder: folder && {
       path: folder.path,
