@@ -253,8 +253,10 @@ export const LIMITS = {
   commandBytesOldMax: 248 * KiB,
   /** Commands of all tasks that a submitter remembers: 56 commands of maximum size, or thousands of usual ones. `populi tasks` lists them in one answer (`controlAnswerBytesMax`). Above the limit, ended tasks are forgotten early. If that is not enough, new tasks are refused with `task.too_large`. */
   commandsKeptBytesMax: 56 * MiB,
-  /** Input or result of a function. A larger one is refused with `task.too_large` or `function.value_too_large`. */
+  /** The result of a function, as JSON. A larger one is refused with `function.value_too_large`. */
   envelopeBytesMax: 256 * KiB,
+  /** The name and input of a function, with the input as a string inside JSON, where each quote takes two bytes. Under half of `envelopeBytesMax`, because it is escaped once more. A larger call is refused with `task.too_large`. */
+  functionCallBytesMax: 127 * KiB,
   /** The error message that is sent with a result. */
   errorTextBytesMax: 4096,
   /** The field `priority` of the legacy HTTP interface has 8 bits. A larger value is refused with `input.invalid`. */

@@ -1,12 +1,22 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest'
+import {
+  afterAll,
+  afterEach,
+  beforeAll,
+  beforeEach,
+  describe,
+  expect,
+  onTestFinished,
+  test,
+  vi,
+} from 'vitest'
 import {
   type CodedError,
   createNode,
@@ -243,6 +253,19 @@ describe('a worker that does not stop when it must', () => {
     expect(all.slice(0, first).map(({ node }) => node)).toContain(name)
     expect(all.slice(first).map(({ node }) => node)).not.toContain(name)
   }
+})
+
+test('the blocks of the guide run as one program', async () => {
+  const at = (path: string) => fileURLToPath(new URL(`../../${path}`, import.meta.url))
+  const blocks = readFileSync(at('docs/guides/embedding.md'), 'utf8').matchAll(/^```ts\n(.*?)^```/gms)
+  const program = [...blocks].map(([, block]) => block).join('')
+  const cwd = mkdtempSync(join(tmpdir(), 'populi-guide-'))
+  onTestFinished(() => rmSync(cwd, { recursive: true }))
+  writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }')
+  writeFileSync(join(cwd, 'main.ts'), program.replace('populi-mesh', at('src/index.ts')))
+  cpSync(at('bootstrap/examples/count-words.ts'), join(cwd, 'count-words.ts'))
+  const { stdout } = await promisify(execFile)(process.execPath, ['main.ts'], { cwd })
+  expect(stdout).toMatch(/^5\n.*completed\n\{ to: 2, be: 2, or: 1, not: 1 \}\nhello\n0\n$/s)
 })
 
 test('the example runs', async () => {

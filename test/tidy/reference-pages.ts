@@ -190,6 +190,7 @@ export function configurationPage(
   settings: readonly Setting<unknown>[] = Object.values(allSettings(FEATURES)),
 ): string {
   const sorted = settings.toSorted((a, b) => (a.key < b.key ? -1 : 1))
+  const names = new Map(Object.entries(allSettings(FEATURES)).map(([name, { key }]) => [key, name]))
   const sections = sorted.map((setting) =>
     [
       `### \`${setting.key}\``,
@@ -198,7 +199,7 @@ export function configurationPage(
       '',
       `- Accepts: ${setting.kind.accepts}`,
       `- Default: ${setting.defaultText ?? `\`${String(setting.default)}\``}`,
-      `- Flag of \`populi up\`: \`--${setting.flag}\``,
+      `- Flag of \`populi up\`: \`--${setting.flag}\`; in the library: \`${names.get(setting.key)}\``,
       `- Environment: ${setting.env.map((name) => `\`${name}\``).join(', then ')}`,
       ...(setting.older !== undefined
         ? [

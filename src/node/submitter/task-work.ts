@@ -7,15 +7,11 @@ import {
   type Demand,
   hasResourceLimits,
   invalidInput,
-  KiB,
   LIMITS,
   requireEncodableData,
 } from '../../base/index.ts'
 import type { Command, UploadedFolder, Work } from '../../task/index.ts'
 import type { RunRequest } from '../control/views/task-view.ts'
-
-/** The size limit of a function call. Under half the envelope limit, because escaping JSON inside JSON can double its size. */
-const CALL_BYTES_MAX = LIMITS.envelopeBytesMax / 2 - KiB
 
 /** @throws CodedError `input.invalid` if the program is missing, or if text cannot be sent to the worker unchanged. */
 export function buildTaskWork(
@@ -79,7 +75,7 @@ export function serializedWorkBytes(work: Work): number {
 /** @throws CodedError `task.too_large` if the command exceeds Linux's argument limit or the message size limit. */
 export function checkWorkSize(work: Work): void {
   if ('command' in work) checkArguments(work.command)
-  const max = 'command' in work ? LIMITS.commandBytesMax : CALL_BYTES_MAX
+  const max = 'command' in work ? LIMITS.commandBytesMax : LIMITS.functionCallBytesMax
   checkBytes('the task', serializedWorkBytes(work), max)
 }
 
