@@ -213,6 +213,19 @@ describe.skipIf(!canRun)('2 real nodes with a real Ray', () => {
     )
   })
 
+  it('the recipe for Dask computes on both machines, and ends', {
+    ...NIGHTLY,
+    timeout: 600_000,
+  }, async () => {
+    const page = await readFile(new URL('../../docs/reference/groups.md', import.meta.url), 'utf8')
+    const [, script, program = ''] = /## Dask.*?```sh\n(.*?)```.*?```python\n(.*?)```/s.exec(page) ?? []
+    await writeFile(join(project, 'dask.sh'), `PATH=${BIN}:$PATH\n${script}`)
+    await writeFile(join(project, 'analyse.py'), program)
+    const { code, out, err } = await populi('run', '--machines', '2', '--files', '--', 'sh', 'dask.sh')
+    expect(code, err).toBe(0)
+    expect(out).toMatch(/\b6\n/)
+  })
+
   it('Y13: the logs of a Ray that does not start are kept', async () => {
     await mkdir(join(project, 'broken'))
     await writeFile(join(project, 'broken/ray.py'), 'raise SystemExit("no start")')
