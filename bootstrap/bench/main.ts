@@ -19,6 +19,7 @@ import { type BenchName, type BenchOptions, readOptions } from './options.ts'
 import { reportPage } from './page.ts'
 import { reportPlacement } from './placement.ts'
 import { reportPython } from './python.ts'
+import { reportRuns } from './runs.ts'
 import { reportSchedules } from './schedules.ts'
 import { reportScrape } from './scrape.ts'
 import { reportShell } from './shell.ts'
@@ -51,6 +52,7 @@ const REPORTS: Record<BenchName, (bench: Bench) => Promise<Report>> = {
   companion: reportCompanion,
   files: reportFiles,
   'edit-run': reportEditRun,
+  runs: reportRuns,
   wan: reportWan,
   schedules: reportSchedules,
   backup: reportBackup,

@@ -24,6 +24,7 @@ export const USAGE = `npm run bench -- NAME [options]
   placement time to place 100 waiting tasks again in a mesh of many nodes
   shell     time from a key to its echo on another node, time of a short command, and speed of input, output and a port
   files     time until a folder is on another machine, when it is new, unchanged or changed a little
+  runs      disk that 1,000 submissions take, and the questions about past runs, compared with \`populi status\`
   edit-run  time of \`run --files\` after one edit, on a quiet and on a busy disk, compared with the last release
   wan       time and bytes of copies, runs and arrays over two slow links, and the traffic of an idle laptop; needs root
   interrupt time until a task is quiet that a newer one of its session has replaced
@@ -40,12 +41,12 @@ export const USAGE = `npm run bench -- NAME [options]
   --voters N    1, 3 or 5 (3); not for idle and detect
   --nodes N     idle 20, detect 5, placement 1000
   --clients N   concurrent clients (leases, facade, history 64, tasks, tracing 48, failover, models 16)
-  --rounds N    rounds per contestant (facade 3, leases, tasks, tracing, cancel, schedules, backup, python 5, task-history 15, failover 25, edit-run 30, start, detect, shell, page, companion 10, files, model-copy, wan 3, placement 50, interrupt 1000, scrape 500, models 300)
+  --rounds N    rounds per contestant (facade 3, leases, tasks, tracing, cancel, schedules, backup, python, runs 5, task-history 15, failover 25, edit-run 30, start, detect, shell, page, companion 10, files, model-copy, wan 3, placement 50, interrupt 1000, scrape 500, models 300)
   --seconds N   length of a round of leases, facade, tasks and tracing (3); rest before the memory is measured in start (60) and task-history (300); idle time and upload in wan (120)
   --grants N    grants in history (1000000)
   --minutes N   length of idle (10) and soak (90)
   --stream-gib N  tasks: measures instead one command that prints this much
-  --percent N   size of the arrays, the folders of files, edit-run and wan, the model of model-copy, the streams of shell and the history of task-history, compared with the usual one (100)
+  --percent N   size of the arrays, the folders of files, edit-run and wan, the model of model-copy, the streams of shell and the history of task-history and runs, compared with the usual one (100)
   --peer cron   compares with Debian's cron (schedules); needs root, and a minute for each round
   --peer dask   compares with dask.distributed (python)
   --peer etcd   compares with etcd (leases, facade, failover, backup)
@@ -82,6 +83,7 @@ const BENCHES = [
   'shell',
   'files',
   'edit-run',
+  'runs',
   'wan',
   'interrupt',
   'companion',
@@ -153,6 +155,7 @@ const SHAPES: Record<BenchName, Shape> = {
   'array-files': { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'rsync', clients: 0, rounds: 3 },
   placement: { size: 'nodes', nodes: 1000, nodesMin: 1, peer: undefined, clients: 0, rounds: 50 },
   files: { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'rsync', clients: 0, rounds: 3 },
+  runs: { size: 'nodes', nodes: 2, nodesMin: 2, peer: undefined, clients: 0, rounds: 5 },
   'edit-run': { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'release', clients: 0, rounds: 30 },
   wan: { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'rsync', clients: 0, rounds: 3, seconds: 120 },
   interrupt: { size: 'nodes', nodes: 3, nodesMin: 2, peer: undefined, clients: 0, rounds: 1000 },

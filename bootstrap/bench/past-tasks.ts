@@ -1,6 +1,8 @@
 /** Tasks of a busy machine for its history: varied commands, machines and results, and a few large arrays. */
 import { type NodeId, present, Random, taskId, unixMs } from '../../src/base/index.ts'
+import { TaskHistory } from '../../src/features/anywhere/node/index.ts'
 import type { TaskView } from '../../src/node/control/index.ts'
+import { BenchFailure } from './bench-failure.ts'
 
 /** Only the oldest task has this name, so every history has it once, at the far end. */
 export const RARE_NAME = 'quokka'
@@ -9,13 +11,30 @@ const EVERY_MS = 60_000
 const ARRAY_EVERY = 20_000
 const ARRAY_MEMBERS = 4000
 const DAY_MS = 86_400_000
+const ADDED_AT_ONCE = 5000
 
 const NODES = ['desk', 'nas', 'rig-1', 'rig-2', 'laptop']
 const MODELS = ['resnet50', 'llama-3-8b', 'whisper-large', 'vit-base', 'unet', 'bert-de']
 const NAMES = [undefined, undefined, undefined, 'nightly', 'baseline', 'ablation', 'Übersetzung']
 
+/** Writes the history of a node that is not running. @returns the id of the oldest task. */
+export function fillHistory(path: string, count: number): string {
+  const warn = (details: unknown): never => {
+    throw new BenchFailure(`${path} could not be filled: ${String((details as { err: unknown }).err)}`)
+  }
+  const history = new TaskHistory({
+    path,
+    clockHistory: { measureAge: (stamp: number) => Date.now() - stamp },
+    logger: { warn },
+  })
+  const tasks = [...pastTasks(count, Date.now())].reverse()
+  for (let at = 0; at < tasks.length; at += ADDED_AT_ONCE) history.add(tasks.slice(at, at + ADDED_AT_ONCE))
+  history.close()
+  return present(tasks[0], 'the oldest task').taskId
+}
+
 /** The newest first. A shorter list is the beginning of a longer one, except for `RARE_NAME`. */
-export function* pastTasks(count: number, nowUnixMs: number): Generator<TaskView> {
+function* pastTasks(count: number, nowUnixMs: number): Generator<TaskView> {
   const random = new Random(1)
   for (let at = 1; at <= count; at += 1) {
     const task = drawTask(random, nowUnixMs - at * EVERY_MS, nowUnixMs)

@@ -62,7 +62,7 @@ const sum = (values: readonly number[]): number => values.reduce((total, value) 
 const countOpenFiles = (pid: number): number =>
   tryOrUndefined(() => readdirSync(`/proc/${pid}/fd`))?.length ?? 0
 
-function diskMiB(cwd: string, pattern: string): number {
+export function diskMiB(cwd: string, pattern: string): number {
   const blocksOf = (path: string): number =>
     lstatSync(join(cwd, path), { throwIfNoEntry: false })?.blocks ?? 0
   return (sum(globSync(pattern, { cwd }).map(blocksOf)) * BLOCK_BYTES) / MiB

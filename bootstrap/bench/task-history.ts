@@ -6,17 +6,15 @@ import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as rest } from 'node:timers/promises'
 import { present } from '../../src/base/index.ts'
-import { TaskHistory } from '../../src/features/anywhere/node/index.ts'
 import type { Bench, Report } from './bench.ts'
 import { BenchFailure } from './bench-failure.ts'
 import { buildProgram, PackagedNode } from './packaged-cluster.ts'
-import { pastTasks, RARE_NAME } from './past-tasks.ts'
+import { fillHistory, RARE_NAME } from './past-tasks.ts'
 import { rssMiBOf } from './process-usage.ts'
 import { median, rounded } from './stats.ts'
 
 const FEW_TASKS = 100
 const MANY_TASKS = 100_000
-const ADDED_AT_ONCE = 5000
 const PREFIX_DIGITS = 9
 
 type Results = Readonly<Record<string, number>>
@@ -104,18 +102,7 @@ class NodeWithHistory {
   }
 
   private fill(path: string): void {
-    const warn = (details: unknown): never => {
-      throw new BenchFailure(`${path} could not be filled: ${String((details as { err: unknown }).err)}`)
-    }
-    const history = new TaskHistory({
-      path,
-      clockHistory: { measureAge: (stamp: number) => Date.now() - stamp },
-      logger: { warn },
-    })
-    const tasks = [...pastTasks(this.count, Date.now())].reverse()
-    for (let at = 0; at < tasks.length; at += ADDED_AT_ONCE) history.add(tasks.slice(at, at + ADDED_AT_ONCE))
-    history.close()
-    this.commands = commandsFor(present(tasks[0], 'the oldest task').taskId)
+    this.commands = commandsFor(fillHistory(path, this.count))
     this.fileMiB = rounded(statSync(path).size / 2 ** 20, 1)
   }
 

@@ -52,6 +52,7 @@ export const PROTOCOL_FEATURES = {
   idle_terminals: 'The node ends a terminal whose window was closed only if nothing was started in it.',
   max_args: 'As a keeper, the node gives several lines of `--each` to one member of an array.',
   'option:server': 'The node keeps the data of a server in place from one task to the next.',
+  same_code: 'As a keeper, the node adds no results of other tasks to the inputs of `retry --same-code`.',
   schedule_rewinds:
     'The replicated log can set a schedule back after a wrong clock has moved it into the future.',
 } as const satisfies Record<string, string>

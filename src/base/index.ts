@@ -45,6 +45,7 @@ export { describeFileError } from './file-error.ts'
 export { hasReverseProxyHeaders, isLocalHost } from './forwarded.ts'
 export { CLUSTER_LAUNCHER_FIELDS, LAUNCHER_TOKEN_VARIABLE, pickLauncherFields } from './group-launcher.ts'
 export * from './ids.ts'
+export { inputDifferenceSchema } from './input-difference.ts'
 export { LIMITS } from './limits.ts'
 export { type LogFields, type Logger, silentLogger } from './logger.ts'
 export {

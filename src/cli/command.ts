@@ -9,6 +9,7 @@ import {
   CORE_CALLS,
   type CoreClient,
   type RunEvent,
+  type RunRequest,
   type StatusView,
   type TaskView,
   toJson,
@@ -198,6 +199,15 @@ export interface TaskFilters {
 /** Functions that declare commands, by the name of the top-level command that each one adds or extends. */
 export type CommandAdders = Readonly<Record<string, (cli: Cli, program: Command) => void>>
 
+/** Reads the values of a task's secrets again from their sources. */
+type SecretReader = (sources: RunRequest['secrets']) => Promise<Pick<RunRequest, 'secretValues'>>
+
+export interface FileMaker {
+  readonly taskId: TaskId
+  readonly path: string
+  readonly env: Readonly<Record<string, string>> | undefined
+}
+
 /** How a feature extends the CLI: its own commands, and hooks into the core commands. */
 export interface CliFeature extends SettingsContributor, TaskOptionsProvider {
   readonly commands?: CommandAdders
@@ -217,6 +227,10 @@ export interface CliFeature extends SettingsContributor, TaskOptionsProvider {
   renderRecap?(cli: Cli, status: StatusView, sinceMs: number): Promise<string>
   /** `populi task` and `populi wait`: the last lines of a task that has failed. Empty for other tasks. */
   renderErrorOutput?(cli: Cli, task: TaskView): Promise<string>
+  /** `populi task --made`: the task that has made a file, the path that the file had then, and the task's variables. */
+  findMaker?(cli: Cli, file: string): Promise<FileMaker>
+  /** `populi retry --same-code`. */
+  repeatWithSameCode?(cli: Cli, task: TaskId, readSecrets: SecretReader): Promise<TaskView>
   /** `populi nodes`: the tasks that run in the mesh. */
   runningTasks?(cli: Cli): Promise<readonly { readonly node: string | undefined; readonly name: string }[]>
   /** For `populi down`: lists the work that stops when `node` is shut down. */

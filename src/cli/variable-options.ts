@@ -6,12 +6,14 @@ import {
   CodedError,
   describeFileError,
   formatNoticeLines,
+  includesTask,
   invalidInput,
   LIMITS,
   notice,
+  rangesOfTask,
   type TaskId,
 } from '../base/index.ts'
-import type { RunRequest } from '../node/control/index.ts'
+import type { RunRequest, TaskView } from '../node/control/index.ts'
 import { parseSecretName } from '../node/task-options/index.ts'
 import type { Cli } from './command.ts'
 import { parseEnvFile } from './env-file.ts'
@@ -102,10 +104,12 @@ export async function collectRetrySecrets(
   cli: Cli,
   taskId: TaskId,
   options: EnvAndSecretOptions,
+  sources?: RunRequest['secrets'],
 ): Promise<Pick<RunRequest, 'secretValues'>> {
-  const values = new Map(await typedSecrets(cli, taskId, options))
+  const values = new Map(await typedSecrets(cli, taskId, options, sources))
   // Use only the local task record. A record from another machine must not decide which variables and files are read here.
-  const { secrets = {} } = (await cli.client.tasks()).find((one) => one.taskId === taskId) ?? {}
+  const isIt = (one: TaskView): boolean => includesTask(rangesOfTask(one), taskId)
+  const secrets = sources ?? (await cli.client.tasks()).find(isIt)?.secrets ?? {}
   const open = Object.entries(secrets).filter(([name]) => !values.has(name))
   for (const [source, named] of Map.groupBy(open, ([, from]) => from)) {
     const inFile = isAbsolute(source) ? await readEnvFile(cli.io, source) : undefined
@@ -121,9 +125,10 @@ async function typedSecrets(
   cli: Cli,
   taskId: TaskId,
   options: EnvAndSecretOptions,
+  sources: RunRequest['secrets'],
 ): Promise<[string, string][]> {
   if ((options.env ?? options.envFile) === undefined) return []
-  const { secrets = {} } = await cli.client.task(taskId)
+  const secrets = sources ?? (await cli.client.task(taskId)).secrets ?? {}
   const stray = Object.keys(options.env ?? {}).find((name) => !Object.hasOwn(secrets, name))
   if (stray !== undefined)
     throw invalidInput(

@@ -24,6 +24,7 @@ import { overviewFeature } from './overview/index.ts'
 import { rayFeature } from './ray/index.ts'
 import { reactionsFeature } from './reactions/index.ts'
 import { rolloutFeature } from './rollout/index.ts'
+import { runsFeature } from './runs/index.ts'
 import { samePathFeature } from './same-path/index.ts'
 import { schedulesFeature } from './schedules/index.ts'
 import { secretsFeature } from './secrets/index.ts'
@@ -44,6 +45,7 @@ export const FEATURES = [
   forwardFeature,
   sshFeature,
   serversFeature,
+  runsFeature,
   builtImagesFeature,
   legacyFeature,
   fleetFeature,

@@ -231,6 +231,8 @@ export const executionOutcomeSchema = z.object({
   ranMs: count.optional(),
   /** Additive: the command's CPU time and peak memory. A peak is missing when the command was too short to measure it. */
   usage: usageSchema.optional(),
+  /** Additive: the models of its GPUs. */
+  gpus: z.array(z.string().max(LIMITS.idBytesMax)).max(LIMITS.gpuDevicesMax).optional(),
   /** How long the worker was suspended or frozen shortly before the execution ended. Not in the legacy contract. */
   sleptMs: positive.optional(),
   /** Additive: the files that the command created or changed in the uploaded folder. The worker keeps them for the submitter. */

@@ -106,7 +106,7 @@ const folderSchema = z.object({
   /** Id ranges of the task's direct and indirect dependencies. Their result files are uploaded regardless of size. */
   after: z.array(rangeSchema).readonly().optional(),
   /** The folder's git commit at the time of the upload, and whether it had uncommitted changes. */
-  git: z.object({ commit: z.string(), isDirty: z.boolean() }).optional(),
+  git: z.object({ commit: z.string(), isDirty: z.boolean(), branch: z.string().optional() }).optional(),
   /** The newest checkpoint that this node has fetched. `home` is set once its files are written into the folder. */
   checkpoint: z
     .object({ path: z.string(), atUnixMs: unixMs, attempt: z.number(), home: downloadStateSchema.optional() })

@@ -74,7 +74,7 @@ describe.runIf(hasTools)('2 real nodes', { timeout: 900_000 }, () => {
   }
 
   it('a sweep whose worker shuts down resumes, and has the results of a local run', async () => {
-    const [submit = '', follow = ''] = copyExample('sweep', 2)
+    const [submit = '', follow = ''] = copyExample('sweep', 3)
     const localReport = await user.out(`cp -r . ../local; cd ../local
       seq 0 2 | xargs -P 3 -I {} env POPULI_ARRAY_INDEX={} python3 train.py >&2; python3 report.py; cat report.md`)
     expect(localReport.match(/%/g)).toHaveLength(3)
@@ -88,6 +88,30 @@ describe.runIf(hasTools)('2 real nodes', { timeout: 900_000 }, () => {
     expect(output).toContain('resuming after step 400')
     expect(output).toContain(localReport)
     await user.does('diff -r results ../local/results; diff <(ls checkpoints) <(ls ../local/checkpoints)')
+  })
+
+  it('the best member of two sweeps from deleted branches gives the same weights again', async () => {
+    const [submit = '', , questions = ''] = copyExample('sweep', 3)
+    const sweep = (branch: string, edit: string) =>
+      user.out(`git checkout -qfb ${branch} main; sed -i '${edit}' train.py
+        id=$(${submit.split('\n')[0]?.replace('--files', '--files --keeper desk')}); populi wait -q $id; echo $id`)
+    await user.does(
+      `printf 'checkpoints\nresults\nkept\n' > .gitignore; git init -qb main; git add .; git commit -qm first`,
+    )
+    const first = await sweep('narrow', 's/64/16/g; s/^STEPS = .*/STEPS = 200/')
+    await user.does('mv checkpoints kept; rm -r results')
+    const second = await sweep('short', 's/^STEPS = .*/STEPS = 300/')
+    await user.does('git checkout -qf main; git branch -D narrow short')
+
+    const answers = await user.out(`${questions}; populi wait -q last; populi diff ${first} ${second}`)
+    expect(answers).toMatch(/^LOSS.*branch +short.*GPU|GPU.*branch +short/s)
+    expect(answers).toMatch(/-STEPS = 300\n\+STEPS = 1000.*-STEPS = 200\n.*\+STEPS = 300/s)
+    const [best] = JSON.parse(await user.out(`populi best ${first} --json`)).tasks
+    const again = await user.out(
+      `id=$(populi retry --same-code ${best.taskId}); populi wait -q $id; populi files $id --to ../again >&2; ls ../again/checkpoints`,
+    )
+    await user.does(`cmp kept/${again} ../again/checkpoints/${again}`)
+    expect(await user.out(`populi task --made kept/${again}`)).toContain(best.taskId)
   })
 
   it('transcripts have the spoken words, also of a long stereo recording at 44.1 kHz', async () => {

@@ -25,7 +25,7 @@ const NIGHT = [
 const photograph = async (page: Page, name: string) =>
   PICTURES && page.screenshot({ path: join(PICTURES, `morning-${name}.png`) })
 
-test('3 machines: the first screen of status and of the page tells the night, and its results are fetched and downloaded', {
+test('3 machines: the first screen of status tells the night, the page does below the machines, and its results are fetched and downloaded', {
   timeout: 240_000,
 }, async () => {
   const mesh = await TestMesh.form(['nas', 'attic', 'laptop'], { POPULI_LEASE_TTL_MS: '120000' })
@@ -93,10 +93,12 @@ test('3 machines: the first screen of status and of the page tells the night, an
     const page = await tab((await mesh.get(node).cli(['dashboard', '--link', '--port', '0'])).trim(), {
       viewport: { width, height },
     })
-    for (const fact of NIGHT) await shows(region(page, 'Recap'), fact)
+    // The page has links instead of commands.
+    for (const fact of NIGHT.filter(({ source }) => !source.startsWith('retry')))
+      await shows(region(page, 'Recap'), fact)
     await shows(region(page, 'Running'), 'step 5 loss 0.4')
     await photograph(page, `${width}`)
-    const box = await region(page, 'Recap').boundingBox()
+    const box = await region(page, 'Machines').boundingBox()
     expect.soft(box && box.y + box.height).toBeLessThan(height)
     for (const [name, line] of [
       ['sweep', 'ValueError'],

@@ -69,6 +69,14 @@ describe.each(SINCE_0_4)('2 real nodes of version $version, killed and upgraded'
 
   afterAll(() => released?.end())
 
+  it('a downloaded result has its maker, and the missing list of inputs is named', async () => {
+    expect(await laptop.cli(['task', '--made', pathOf('logged', 'result')])).toMatch(/^name +logged$/m)
+    const difference = await laptop.cli(['diff', 'logged', 'running-here'])
+    expect(difference).toMatch(/^# command: sh -c 'cp config result' -> /m)
+    expect(difference).toContain('inputs')
+    expect(await laptop.call(['retry', '--same-code', 'logged'])).toMatchObject({ code: 3, out: '' })
+  })
+
   it('a downloaded result that the user has deleted can be restored', async () => {
     rmSync(pathOf('logged', 'result'))
     await laptop.cli(['files', 'logged', '--to', pathOf('restored')])

@@ -51,11 +51,29 @@ export const FILE_TRANSFER_ERRORS = {
     4,
     'when it has ended, `populi files {taskId} --get` downloads them to the machine where it was typed',
   ),
+  'files.no_maker': entry(
+    'no task of this machine is known to have made {path} as it is now',
+    404,
+    3,
+    'an edit or a copy hides its origin, so try the downloaded file, on the machine where you typed the task',
+  ),
+  'files.inputs_unknown': entry(
+    'this machine has no record of the files that task {taskId} was submitted with',
+    404,
+    3,
+    'only the machine where a task with a folder was typed has it, from version 0.5 on; `populi task {taskId}` shows its commit',
+  ),
+  'files.inputs_gone': entry(
+    'these inputs of task {taskId} are no longer stored, and have changed in the folder: {paths}',
+    404,
+    3,
+    '`populi files {taskId} --inputs --to FOLDER` restores the others; add the missing ones, and submit from there',
+  ),
   'files.not_stored': entry(
     'the store of this machine no longer has {paths}',
     404,
     3,
-    '`populi retry ID` makes results again; deleted files can only come from your own backup',
+    '`populi retry ID` makes results again; inputs and deleted files can only come from your own backup',
   ),
   'files.too_many_retries': entry(
     'the keeper has repeated tasks too often from one upload of the folder',

@@ -57,6 +57,12 @@ export const TASK_ERRORS = {
     4,
     '`populi run --everywhere -- COMMAND` runs a separate copy on each machine. For one task on several, stop the node with `populi down`, and start it with `populi up --groups`; in populi.toml, that is `groups = true` under `[placement]`',
   ),
+  'task.no_metric': entry(
+    'these tasks have no number called {metric}; found: {found}',
+    404,
+    3,
+    'name another with --by; a task can print lines such as `step 10 loss 0.31`, or write a CSV or JSONL file into `$POPULI_ARTIFACTS`',
+  ),
   'task.no_server': entry(
     'task {taskId} was not submitted with `--restart always`',
     409,

@@ -62,10 +62,18 @@ export const FILES_LIMITS = {
   folderSnapshotBytesMax: 256 * MiB,
   /** Bytes that any other submission adds to the store, which takes about ten seconds. The other files are read at the upload, and `submit` says so. */
   storedAtOnceBytesMax: 8192 * MiB,
-  /** The part of the disk that the store of snapshots and results may take, and at most half of the free space. Above it, the oldest content that no task needs is deleted. */
+  /** The part of the disk that the store of snapshots and results may take, and at most half of the free space. Above it, content that no task needs is deleted, the oldest first. */
   storeDiskShare: 0.1,
   /** Files in the store of snapshots and results. Above the limit, the hourly clean-up deletes the oldest that no task needs. */
   storedFilesMax: 500_000,
+  /** When the store needs space, content above this size is deleted first, so that the code of old tasks stays. */
+  storedSmallFileBytesMax: MiB,
+  /** Text that `populi diff` prints, and the largest file that it reads. Further files are only named. */
+  diffBytesMax: 2 * MiB,
+  /** Changed lines of one file that `populi diff` looks for. A file with more is only named. */
+  diffLinesMax: 3000,
+  /** Files that `populi diff` lists. The others are counted. */
+  diffFilesMax: 2000,
   /** Results whose lists a node remembers for `--after`. Above the limit the oldest are forgotten, and `submit` says so. */
   loggedResultsMax: 1_000_000,
   /** The largest text file whose appended lines are merged. Both versions of a larger file are kept. */

@@ -1,7 +1,8 @@
 import { realpathSync } from 'node:fs'
 import type { Command } from 'commander'
-import { type Notice, notice, type TaskId, toCodedError, tryOrUndefined } from '../../base/index.ts'
+import { type Notice, notice, present, type TaskId, toCodedError, tryOrUndefined } from '../../base/index.ts'
 import type { TaskView } from '../../node/control/index.ts'
+import { refuseConflictingOptions } from '../array-options.ts'
 import { addCommand, type Cli, VERBOSE_OPTION } from '../command.ts'
 import { checkNodeSupportsOptions } from '../older-node.ts'
 import { listFileNotices, listUploadNotices } from '../render/file-notices.ts'
@@ -14,7 +15,7 @@ import {
 } from '../variable-options.ts'
 
 export function addRetryCommand(cli: Cli, program: Command): void {
-  const command = addCommand<EnvAndSecretOptions & { failed?: boolean; force?: boolean }>(
+  const command = addCommand<EnvAndSecretOptions & { failed?: boolean; force?: boolean; sameCode?: boolean }>(
     cli,
     program,
     'retry',
@@ -23,7 +24,7 @@ export function addRetryCommand(cli: Cli, program: Command): void {
       summary: 'submit a task again, or the failed members of an array',
       description:
         'Prints the id of a new task with the same command and options, except --deadline. It waits only for those tasks in --after that were retried too. A folder is uploaded as it is now. For a task of a keeper, that holds only on the machine where it was typed. The results of the tasks that the old one came after still replace newer files. Secrets are read again from this shell, their env file or the store.',
-      examples: ['populi retry 4711', 'populi retry --failed 4711'],
+      examples: ['populi retry 4711', 'populi retry --failed 4711', "populi retry --same-code 'sweep[2]'"],
       run: async (options, [id = '']) => {
         const { failed: onlyFailed = false, force } = options
         await checkNodeSupportsOptions(
@@ -32,6 +33,7 @@ export function addRetryCommand(cli: Cli, program: Command): void {
           '0.3',
         )
         const task = await cli.task(id, force)
+        if (options.sameCode) return await repeatWithSameCode(cli, task, options)
         const secrets = await collectRetrySecrets(cli, task, options)
         if (force === true) await giveUp(cli, task)
         const begunUnixMs = cli.io.now()
@@ -80,12 +82,32 @@ export function addRetryCommand(cli: Cli, program: Command): void {
     },
   )
     .argument('<id>', 'id or name of a task or array that has ended, or `last`')
+    .option(
+      '--same-code',
+      'use the files that the task was submitted with, instead of the folder as it is now',
+    )
     .option('--failed', 'repeat only what failed, was cancelled or never started')
     .option(
       '--force',
       'first give an unfinished task up, as `populi cancel --force` does; both may then run at once',
     )
   addRetryVariableOptions(command.option(...VERBOSE_OPTION))
+}
+
+async function repeatWithSameCode(
+  cli: Cli,
+  id: TaskId,
+  options: EnvAndSecretOptions & { failed?: boolean; force?: boolean },
+): Promise<void> {
+  refuseConflictingOptions('--same-code', { '--failed': options.failed, '--force': options.force })
+  await checkNodeSupportsOptions(cli, { '--same-code': true }, '0.5')
+  const repeat = present(
+    cli.features.find((one) => one.repeatWithSameCode)?.repeatWithSameCode,
+    'the feature runs',
+  )
+  const again = await repeat(cli, id, (sources) => collectRetrySecrets(cli, id, options, sources))
+  await cli.answer(again, ({ taskId }) => `${taskId}\n`)
+  if (again.folder?.sent) await cli.notices.print(listUploadNotices(again.folder.sent))
 }
 
 /** A name means the newest task, which may come from a copy of the current folder. */

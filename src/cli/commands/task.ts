@@ -3,7 +3,8 @@ import { formatMemory, quoteForShell } from '../../base/index.ts'
 import { formatLocalIso } from '../../base/values/index.ts'
 import type { TaskDetailView } from '../../node/control/index.ts'
 import { isMacos } from '../../os/index.ts'
-import { addCommand, type Cli } from '../command.ts'
+import { refuseConflictingOptions } from '../array-options.ts'
+import { addCommand, type Cli, type FileMaker } from '../command.ts'
 import { listFileNotices } from '../render/file-notices.ts'
 import { readShownState } from '../render/queue.ts'
 import { formatResourceLimits, formatTaskRequirements } from '../render/requirements.ts'
@@ -26,12 +27,18 @@ import { ago, duration } from '../render/time.ts'
 const MEAN_MS_MIN = 1000
 
 export function addTaskCommand(cli: Cli, program: Command): void {
-  addCommand<{ wide?: boolean }>(cli, program, 'task', {
+  const command: Command = addCommand<{ wide?: boolean; made?: string }>(cli, program, 'task', {
     group: 'tasks',
     summary: 'show where a task ran, why, and what happened to it',
-    examples: ['populi task 4711'],
-    run: async ({ wide }, [id = '']) => {
-      const task = await cli.client.task(await cli.task(id))
+    examples: ['populi task 4711', 'populi task --made model.pt'],
+    run: async ({ wide, made: file }, [id]) => {
+      if (id === undefined && file === undefined)
+        command.error("error: missing required argument 'id'", { code: 'commander.missingArgument' })
+      if (file !== undefined) refuseConflictingOptions('--made', { 'a task': id })
+      const made =
+        file === undefined ? file : await cli.features.find((one) => one.findMaker)?.findMaker?.(cli, file)
+      const view = await cli.client.task(made?.taskId ?? (await cli.task(id ?? '')))
+      const task = made ? { ...view, madeAs: made.path, env: made.env } : view
       const error = await cli.errorOutput(task, 'stdout')
       await cli.answer(
         task,
@@ -39,11 +46,16 @@ export function addTaskCommand(cli: Cli, program: Command): void {
       )
     },
   })
-    .argument('<id>', 'id or name of the task, or `last`')
+    .argument('[id]', 'id or name of the task, or `last`')
+    .option('--made <file>', 'show the task that has made this downloaded file, also after a rename')
     .option('--wide', 'also show leases, reason codes and the trace id, as in a pipe')
 }
 
-function renderTask(cli: Cli, task: TaskDetailView, isWide: boolean): string {
+function renderTask(
+  cli: Cli,
+  task: TaskDetailView & { madeAs?: string; env?: FileMaker['env'] },
+  isWide: boolean,
+): string {
   const internal = <Value>(value: Value): Value | undefined => (isWide ? value : undefined)
   const since = (atUnixMs: number): string => `${ago(cli.io.now() - atUnixMs)} (${formatLocalIso(atUnixMs)})`
   const { deadlineUnixMs, endedUnixMs, cancelLatencyMs, timeoutMs } = task
@@ -54,13 +66,16 @@ function renderTask(cli: Cli, task: TaskDetailView, isWide: boolean): string {
     [
       ['task', task.taskId, 'bold'],
       ['name', task.name],
+      ['made', task.madeAs],
       ['command', quoteForShell(task.argv)],
+      ['variables', quoteForShell(Object.entries(task.env ?? {}).map((pair) => pair.join('='))) || undefined],
       ['state', state, stateColour(state)],
       ['outcome', task.waits ?? formatTaskOutcome(task)],
       ['advice', formatTaskAdvice(task), 'yellow'],
       ['left', formatLeftoverProcesses(task)],
       ...listFileNotices(task).map(({ text }) => ['files', text] as const),
       ['node', task.node],
+      ['GPU', task.gpus?.join(', ')],
       ['member of', task.partOf],
       ['typed on', task.typedOn ?? task.submitter],
       ['keeper', task.typedOn && (task.submitter ?? 'this machine')],
@@ -99,6 +114,7 @@ function renderTask(cli: Cli, task: TaskDetailView, isWide: boolean): string {
         cancelLatencyMs === undefined ? undefined : `${cancelLatencyMs} ms from the request to the end`,
       ],
       ['output', whole || task.source === 'worker' ? outputText(task) : undefined],
+      ['branch', git?.branch],
       ['commit', git && `${git.commit}${git.isDirty ? ', with uncommitted changes' : ''}`],
       [
         'checkpoint',

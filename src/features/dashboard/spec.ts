@@ -22,6 +22,7 @@ import { ALL } from '../../node/roles/index.ts'
 import type { ArtifactsView } from '../artifacts/spec.ts'
 import type { ListedTask, ModelsSummary, ScheduleSummary } from '../overview/render/index.ts'
 import type { OverviewView, RecapEntry, TaskFailure } from '../overview/spec.ts'
+import type { MetricCurve } from '../runs/spec.ts'
 
 /**
  * The rights that a browser can have. All may `see` the overview. `output` includes a task's command and history, `stop` includes
@@ -93,16 +94,6 @@ export interface ResultFile {
   readonly refusal: string | undefined
 }
 
-export interface MetricCurve {
-  /** The label of the x axis, such as `step`. */
-  readonly axis: string
-  readonly points: readonly (readonly [x: number, y: number])[]
-  /** The exact latest value. Unlike `points`, it is never averaged. */
-  readonly last: number
-  /** If the metric has become NaN or infinite, the position at which that began, such as `step 21`. */
-  readonly nanSince: string | undefined
-}
-
 export interface TaskCurve {
   readonly taskId: string
   readonly name: string
@@ -163,6 +154,7 @@ export interface DashboardApi {
       isFinal: boolean
     }
   }
+  difference: { asks: { one: string; other: string }; gets: { text: string } }
   /** `node` names the task's submitter, if the request must go to another machine. */
   stop: { asks: { taskId: string; node: string | undefined }; gets: object }
   retry: { asks: { taskId: string; onlyFailed: boolean; replaces?: boolean }; gets: { taskId: string } }

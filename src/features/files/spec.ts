@@ -165,14 +165,17 @@ export const FILES_CALLS = {
     atWorker: true,
     audit: NO_AUDIT,
   }),
-  /** Copies results that this machine has downloaded from its store into a folder. */
+  /** Copies the downloaded results of a task, or its inputs, from this machine's store into a folder. */
   copyResults: defineCall({
     route: 'POST /v1/results/copy',
     roles: ADMIN,
-    input: z.object({ task: taskIdField, to: end.shape.path.startsWith('/') }),
+    input: z.object({ task: taskIdField, to: end.shape.path.startsWith('/'), inputs: optional(z.boolean()) }),
     output: z.object({ ...size, beside: list(text), missing: list(text) }),
     isSlow: true,
-    audit: ({ task, to }) => ({ action: 'files.copy', subject: `results of ${task} to ${to}` }),
+    audit: ({ task, to, inputs }) => ({
+      action: 'files.copy',
+      subject: `${inputs ? 'inputs' : 'results'} of ${task} to ${to}`,
+    }),
   }),
   /** The full receipt of the downloaded results of a task. The lists of a task's view are cut. */
   receipt: defineCall({

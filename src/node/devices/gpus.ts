@@ -209,6 +209,12 @@ export class GpuManager implements TaskGpuAllocator {
     return this.ledger.devicesOf(execution)
   }
 
+  namesOf(execution: ExecutionId): string[] {
+    return this.uuidsOf(execution).map((uuid) =>
+      (this.found.find((gpu) => gpu.uuid === uuid)?.name ?? uuid).slice(0, 64),
+    )
+  }
+
   resume(record: OfferRecord, uuids: readonly string[]): void {
     this.ledger.assign(executionIdOf(record), String(record.taskId), record.resources ?? {}, uuids)
     // A probe before the task was resumed may have mistaken its command for one of the owner's programs, so clear that record.

@@ -533,10 +533,10 @@ export class CoreControlHandlers implements CoreHandlers {
   readonly stop = (): void => this.init.stop()
 
   private async prepared(given: RunRequest): Promise<RunRequest> {
+    if (given.typedOn !== undefined) return given
     let request = given
-    if (given.typedOn === undefined)
-      for (const prepare of this.init.node.hooks.all('prepare')) request = await prepare(request)
-    return request
+    for (const prepare of this.init.node.hooks.all('prepare')) request = await prepare(request)
+    return request.folder ? { ...request, asTyped: request } : request
   }
 
   async submit(given: RunRequest): Promise<TaskView> {

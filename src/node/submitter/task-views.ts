@@ -68,6 +68,7 @@ export function buildTaskView(record: TaskRecord): TaskView {
     left: outcome?.left,
     advice: array?.advice ?? outcome?.advice,
     ...(usage && { usage }),
+    ...(outcome?.gpus && { gpus: outcome.gpus }),
     ...describeRestarts(record),
     ...(mayBeRunning(record) ? { mayBeRunning: true } : {}),
     ...(record.folder && { folder: folderView(record.folder, record) }),

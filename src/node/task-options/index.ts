@@ -28,3 +28,4 @@ export const allTaskOptions = (features: readonly TaskOptionsProvider[]): readon
   ...CORE_TASK_OPTIONS,
   ...features.flatMap(({ taskOptions = [] }) => taskOptions),
 ]
+export { readOptionField } from './task-option.ts'

@@ -52,7 +52,7 @@ export function requiredFeature({ field, needs }: TaskOption): string | undefine
   return name === undefined ? needs : featureNameForOption(name)
 }
 
-const readField = (request: object, { field }: TaskOption): unknown =>
+export const readOptionField = (request: object, { field }: TaskOption): unknown =>
   field.split('.').reduce<unknown>((holder, key) => Object(holder)[key], request)
 
 export function writeOptionField(request: object, { field }: TaskOption, value: unknown): void {
@@ -65,6 +65,6 @@ export function writeOptionField(request: object, { field }: TaskOption, value: 
 
 export const findUsedOptions = (table: readonly TaskOption[], request: object): readonly TaskOption[] =>
   table.filter((option) => {
-    const value = readField(request, option)
+    const value = readOptionField(request, option)
     return value !== undefined && (option.isUsed?.(value) ?? true)
   })

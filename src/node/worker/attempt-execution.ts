@@ -118,6 +118,7 @@ export class AttemptExecution {
   private warnable: { readonly since: number; readonly hasSecrets: boolean } | undefined
   private warning: Promise<void> | undefined
   private advice: Reason | undefined
+  private gpuNames: string[] | undefined
   private gpuSymptom: GpuSymptom | undefined
   private piecesUnderWay = 0
   private lastErrorByte: number | undefined
@@ -521,7 +522,9 @@ export class AttemptExecution {
     return around
   }
 
-  private follow(execution: Execution, { work, resources }: OfferRecord, ranMs = 0): void {
+  private follow(execution: Execution, record: OfferRecord, ranMs = 0): void {
+    const { work, resources } = record
+    this.gpuNames = this.init.context.devices.namesOf?.(executionIdOf(record))
     this.execution = execution
     const notices = (this.files?.notices ?? '') + this.notices
     this.started = execution.started.then(
@@ -589,6 +592,7 @@ export class AttemptExecution {
       ...(this.isWindowClosed &&
         cause === 'killed-on-order' && { isCancelledHere: true as const, error: 'its window was closed' }),
       inputBytes,
+      ...(this.gpuNames?.length && { gpus: this.gpuNames }),
       sleptMs: this.init.context.sleptMs(),
       ...(this.advice && (this.advice === 'gpu_hidden' || exitCode !== 0) && { advice: this.advice }),
     }

@@ -92,6 +92,7 @@ export interface TaskGpuAllocator {
   /** Releases the attempt's GPUs. Each then becomes free, unless it has to be withheld from other tasks. */
   giveBack(execution: ExecutionId): void
   uuidsOf?(execution: ExecutionId): readonly string[]
+  namesOf?(execution: ExecutionId): string[]
   /** Assigns the devices that the attempt had before this node restarted. */
   resume?(record: OfferRecord, uuids: readonly string[]): void
   /** Variables that restrict the command to its own devices. @param asked the variables that the command would otherwise get. */

@@ -145,6 +145,11 @@ const taskHistory = z.strictObject({
   machine,
 })
 
+const runs = z.looseObject({
+  ours: z.looseObject({ keeperMiB: positive }),
+  ratio: z.strictObject({ madeMs: positive, diffMs: positive, bestMs: positive, sameCodeMs: positive }),
+})
+
 const watched = z.looseObject({ heapMiB: z.array(positive), openFiles: z.array(positive) })
 const soak = z.looseObject({ ours: z.looseObject({ tasks: positive, submitter: watched, worker: watched }) })
 
@@ -158,6 +163,7 @@ test.each([
   ['2 nodes', shell, 'shell --rounds 1 --percent 10'],
   ['2 nodes', scrape, 'scrape --rounds 5'],
   ['2 nodes of each version', editRun, 'edit-run --rounds 1 --percent 1'],
+  ['2 nodes and a keeper', runs, 'runs --nodes 3 --rounds 1 --percent 1'],
   ['2 nodes on a slow link', wan, 'wan --link away --rows csv,edit-run,each --rounds 1 --percent 5'],
   ['2 files processes', files, 'files --rounds 1 --percent 1'],
 ])(

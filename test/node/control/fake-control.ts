@@ -349,6 +349,10 @@ export class FakeControl implements NodeControl {
   snapshot: NodeControl['snapshot'] = () => notKnown('snapshot')
   taskPath: NodeControl['taskPath'] = () => notKnown('path')
   copyResults: NodeControl['copyResults'] = () => notKnown('results')
+  findMaker: NodeControl['findMaker'] = () => notKnown('findMaker')
+  variables: NodeControl['variables'] = () => notKnown('variables')
+  compareRuns: NodeControl['compareRuns'] = () => notKnown('compareRuns')
+  repeatRun: NodeControl['repeatRun'] = () => notKnown('repeatRun')
   receipt: NodeControl['receipt'] = () => notKnown('receipt')
 
   run: Run = (request, report, signal) => {

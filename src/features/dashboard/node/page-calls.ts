@@ -16,6 +16,8 @@ import { MODELS_CALLS } from '../../models/spec.ts'
 import { collectRecap, readLastLines } from '../../overview/index.ts'
 import { modelsSummary, scheduleSummary, toListedTask } from '../../overview/render/index.ts'
 import { OVERVIEW_CALLS } from '../../overview/spec.ts'
+import { formatRunDifference } from '../../runs/index.ts'
+import { RUN_CALLS } from '../../runs/spec.ts'
 import { SCHEDULE_CALLS } from '../../schedules/spec.ts'
 import type { BrowserSessionView, DashboardApi, DashboardRight } from '../spec.ts'
 import { listResultFiles, readResultPiece } from './result-files.ts'
@@ -30,6 +32,7 @@ export const PAGE_CONTROL_CALLS = {
   ...ANYWHERE_CALLS,
   ...SCHEDULE_CALLS,
   ...MODELS_CALLS,
+  ...RUN_CALLS,
 }
 type UsedCall = keyof typeof PAGE_CONTROL_CALLS
 
@@ -51,6 +54,7 @@ const REQUIRED_RIGHTS: Readonly<Record<Name, DashboardRight>> = {
   'last-line': 'output',
   results: 'files',
   result: 'files',
+  difference: 'files',
   machine: 'see',
   schedules: 'see',
   models: 'see',
@@ -165,6 +169,16 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<DashboardApi[C
     }
     const ids = taskIds.map((id) => taskId(id))
     return collectTaskCurves(sources, ids, metric)
+  },
+  difference: async (asked) => {
+    // It has commands and variables as well as files.
+    if (!asked.browser.may.includes('output')) throw new CodedError('page.no_right', { right: 'output' })
+    const { one, other } = readInput(asked, z.object({ one: z.string(), other: z.string() }))
+    const difference = await allowed(asked, 'compareRuns').compareRuns({
+      one: taskId(one),
+      other: taskId(other),
+    })
+    return { text: formatRunDifference(difference) }
   },
   stop: async (asked) => {
     const { taskId: id, node = asked.self } = readInput(asked, stopSchema)

@@ -5,9 +5,9 @@ import type { Client, CoreClient } from '../../../node/control/index.ts'
 import type { ANYWHERE_CALLS } from '../../anywhere/spec.ts'
 import type { ARTIFACT_CALLS } from '../../artifacts/spec.ts'
 import { hasEnded, type ListedTask, toListedTask } from '../../overview/render/index.ts'
-import type { DashboardApi, DashboardRight, MetricCurve, TaskCurve } from '../spec.ts'
-import { TrainingMetricParser } from './metric-reader.ts'
-import { LineSplitter, readOutput } from './task-output.ts'
+import { chooseMetric, readTaskCurves } from '../../runs/index.ts'
+import type { MetricCurve } from '../../runs/spec.ts'
+import type { DashboardApi, DashboardRight, TaskCurve } from '../spec.ts'
 
 interface Sources {
   readonly control: CoreClient & Client<typeof ARTIFACT_CALLS & typeof ANYWHERE_CALLS>
@@ -30,11 +30,7 @@ export async function collectTaskCurves(
   // One task at a time, so that parsing never holds up the node's other work for long.
   for (const task of all.slice(0, LIMITS.pageCurvesMax)) read.push(await readTask(sources, task))
   const metrics = [...new Set(read.flatMap(({ curves }) => [...curves.keys()]))]
-  const metric =
-    metrics.find((name) => name === wanted) ??
-    metrics.find((name) => name === 'loss') ??
-    metrics.find((name) => name.includes('loss')) ??
-    metrics[0]
+  const metric = metrics.find((name) => name === wanted) ?? chooseMetric(metrics)
   return {
     metrics,
     metric,
@@ -88,51 +84,8 @@ async function readTask(
   }
   if (failure !== undefined) return { ...none, hasFailed: true, notice: failure }
   try {
-    const { source, outputBytes, outputBytesKept } = await control.task(taskId)
-    if (source === 'history') return { ...none, notice: 'its output is no longer kept' }
-    const written = await fromArtifacts(sources, taskId)
-    if (written.size > 0) return { ...none, curves: written }
-    if (!may.includes('output')) return { ...none, notice: 'printed values need the right "output"' }
-    const tail = { bytes: LIMITS.pageCurveOutputBytesMax }
-    const curves = await parsed('output', (take) => readOutput(control, taskId, tail, take))
-    const isCut = outputBytes > Math.min(tail.bytes, outputBytesKept)
-    return { ...none, curves, notice: isCut ? 'from the end of its output' : undefined }
+    return { ...none, ...(await readTaskCurves(control, taskId, { readsOutput: may.includes('output') })) }
   } catch (thrown) {
     return { ...none, hasFailed: true, notice: toCodedError(thrown).message }
   }
-}
-
-async function fromArtifacts({ control }: Sources, id: TaskId): Promise<Curves> {
-  const { artifacts } = await control.artifacts(id, { fetches: false })
-  const tables = artifacts
-    .filter(({ name }) => /\.(csv|jsonl)$/.test(name))
-    .slice(0, LIMITS.pageCurveFilesMax)
-  const curves = new Map<string, MetricCurve>()
-  for (const { name } of tables) {
-    const found = await parsed(name.endsWith('.csv') ? 'csv' : 'jsonl', (take) =>
-      control.artifact(
-        id,
-        { name },
-        async (event) => (event.type === 'output' ? take(event.chunk) : undefined),
-        new AbortController().signal,
-      ),
-    )
-    // Skip tables without a loss or step column, because predictions and data sets also contain numbers.
-    const isTraining = [...found].some(([metric, { axis }]) => metric.includes('loss') || axis !== 'sample')
-    if (isTraining)
-      for (const [metric, curve] of found)
-        curves.set(curves.has(metric) ? `${metric} (${name})` : metric, curve)
-  }
-  return curves
-}
-
-async function parsed(
-  format: ConstructorParameters<typeof TrainingMetricParser>[0],
-  read: (take: (chunk: Uint8Array) => void) => Promise<void>,
-): Promise<Curves> {
-  const reader = new TrainingMetricParser(format)
-  const splitter = new LineSplitter((line) => reader.add(line))
-  await read((chunk) => splitter.add(chunk))
-  splitter.end()
-  return reader.curves()
 }

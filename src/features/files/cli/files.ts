@@ -32,6 +32,7 @@ interface FilesOptions {
   readonly on?: string
   readonly get?: boolean
   readonly to?: string
+  readonly inputs?: boolean
   readonly attempt?: number
   readonly delete?: boolean
 }
@@ -44,6 +45,8 @@ export function addFiles(cli: Cli, program: Command): void {
       'A machine keeps the copy of a folder in which commands of `populi run --files` ran, so that the next one starts sooner. It deletes copies by itself when it needs the space. With a task, the command shows the files that the task has made. Those of a cancelled task wait on the other machine until --get downloads them. For a running task, --get fetches what it has made so far.',
     examples: ['populi files --on nas', 'populi files 62290318 --get'],
     run: async (options, [task]) => {
+      if (options.inputs && options.to === undefined)
+        throw invalidInput('--inputs', 'no --to', 'a folder: `populi files 4711 --inputs --to old`')
       if (options.to !== undefined) await copyResults(cli, task, options.to, options)
       else if (task === undefined)
         await (options.get && options.attempt === undefined ? getAllResults : showKept)(cli, options)
@@ -61,6 +64,7 @@ export function addFiles(cli: Cli, program: Command): void {
       '--to <folder>',
       'copy the downloaded results of the task into this folder, as the task has made them, and the files that it has deleted',
     )
+    .option('--inputs', 'with --to: copy the files that the task was submitted with, instead of its results')
     .option(
       '--attempt <n>',
       'the files of this earlier attempt, which `populi task` lists',
@@ -103,14 +107,15 @@ async function copyResults(
   to: string,
   options: FilesOptions,
 ): Promise<void> {
-  const { on, get, attempt, delete: deletes } = options
+  const { on, get, attempt, inputs, delete: deletes } = options
   if (name === undefined)
     throw invalidInput('--to', 'no task', 'the id of a task: `populi files 4711 --to old`')
   if (get || deletes || (on ?? attempt) !== undefined)
     throw invalidInput('--to', to, 'a task only without --get, --delete, --on and --attempt')
   await checkNodeSupportsOptions(cli, { '--to': to }, '0.4')
+  await checkNodeSupportsOptions(cli, { '--inputs': inputs }, '0.5')
   const task = await cli.task(name)
-  const copied = await cli.clientOf(FILES_CALLS).copyResults({ task, to: resolve(cli.io.cwd, to) })
+  const copied = await cli.clientOf(FILES_CALLS).copyResults({ task, to: resolve(cli.io.cwd, to), inputs })
   await cli.answer(
     copied,
     () => `${formatFileCountAndSize(copied)} of task ${task} went to ${printable(to)}\n`,

@@ -49,6 +49,7 @@ export {
 } from './entry.ts'
 export {
   findDatabaseOfJournal,
+  isCode,
   isConfigOrGitFileName,
   isHarmlessConfigResult,
   isJournalOfResult,

@@ -26,6 +26,7 @@ interface Submitted {
   readonly pinned: readonly string[]
   /** Absent for a task of version 0.4, which gets no results of later submissions. */
   readonly buildsOnOthers?: boolean | undefined
+  readonly isRepeat?: boolean | undefined
 }
 
 interface Layer {
@@ -102,6 +103,7 @@ export class LayeredFolder {
     const { submitted } = this
     if (includesTask(submitted.after, task)) return 'after'
     if (submission === submitted.task) return 'own'
+    if (submitted.isRepeat) return undefined
     if (order < submitted.order) return 'earlier'
     return order > submitted.order && submitted.buildsOnOthers ? 'later' : undefined
   }

@@ -203,8 +203,10 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
       kept: (request) => kept.ask(request),
       snapshot: (request) => handleSnapshotRequest(home, client, request),
       receipt: async ({ task }) => home.readReceipt(await host.control.as('node', CORE_CALLS).task(task)),
-      copyResults: async ({ task, to }) =>
-        home.copyResults(await host.control.as('node', CORE_CALLS).task(task), to),
+      copyResults: async ({ task, to, inputs }) =>
+        inputs
+          ? client.call('copyInputs', { task, to })
+          : home.copyResults(await host.control.as('node', CORE_CALLS).task(task), to),
       results: (id, request) => results(submitter.find(taskId(id)), submitter.membersOf(taskId(id)), request),
     },
     taskFiles,

@@ -25,7 +25,8 @@ import {
   toCodedError,
   toWarnings,
 } from '../../../base/index.ts'
-import type { RunRequest, TaskView } from '../../../node/control/index.ts'
+import { countNumbersInRanges } from '../../../base/values/index.ts'
+import { type RunRequest, runRequestSchema, type TaskView, toJson } from '../../../node/control/index.ts'
 import type { ResultDownloadService, Scheduler, TaskIdGenerator } from '../../../node/index.ts'
 import { buildTaskView } from '../../../node/index.ts'
 import {
@@ -144,6 +145,7 @@ export class SubmitterFiles implements ResultDownloadService {
     const seen = await client.call('scan', {
       ...(folder.snapshot && !followsEdits && { snapshot: folder.snapshot }),
       task: names.taskId,
+      ...describeSubmission(request),
       folder: path,
       also: isLater ? [] : also,
       keep,
@@ -170,7 +172,7 @@ export class SubmitterFiles implements ResultDownloadService {
       const folderBytes = await this.sizeFor(on, seen.bytes)
       // Do not report an excluded path that was created only on the target machine: that machine already has it.
       const leftOut = seen.leftOut.filter(({ madeOn }) => madeOn?.length !== 1 || madeOn[0] !== on)
-      const open = earlier.filter(({ taskId }) => !includesTask(after, taskId))
+      const open = request.sameCodeAs ? [] : earlier.filter(({ taskId }) => !includesTask(after, taskId))
       const notices = [
         ...warnAboutLeftFiles(before, path),
         ...aboutServers,
@@ -455,6 +457,22 @@ const warnAboutNested = ({ taskId, folder }: TaskRecord): Notice[] =>
     version: 'its folder as it is when its turn comes, with your edits',
     cause: `task ${taskId} in --after runs in ${folder?.path}; a populi.project.toml in the outer folder gives both the same one`,
   })
+
+function describeSubmission({
+  asTyped,
+  sameCodeAs,
+  retryOf,
+  demand,
+  array,
+}: RunRequest): Partial<ScanRequest> {
+  const isStored = ([field]: [string, unknown]): boolean =>
+    field in runRequestSchema.shape && field !== 'secretValues'
+  const request = asTyped && Object.fromEntries(Object.entries(asTyped).filter(isStored))
+  const members = array ? countNumbersInRanges(array.indices) : 0
+  // A server is retried in order to get new code.
+  const compared = isServer(demand?.resources) ? undefined : retryOf
+  return { sameCodeAs, retryOf: compared, submission: request && { request: toJson(request), members } }
+}
 
 type Folder = NonNullable<RunRequest['folder']>
 

@@ -23,8 +23,9 @@ import {
 } from './operations.ts'
 import { Downloads } from './placing/downloads.ts'
 import { downloadLiveFiles } from './placing/live-files.ts'
-import { copyStoredResults } from './placing/stored-results.ts'
+import { copyStoredInputs, copyStoredResults } from './placing/stored-results.ts'
 import { Checkpoints, listSettledCheckpoints } from './store/checkpoints.ts'
+import { compareInputs } from './store/input-differences.ts'
 import { nextPendingResultTree, receiveSnapshot } from './store/keeper-store.ts'
 import { readReceipt } from './store/receipts.ts'
 import { Snapshots } from './store/snapshots.ts'
@@ -95,6 +96,16 @@ export class FilesOperationRunner {
     restoreRecent: (request) => this.copies.restoreRecent(request),
     placeCheckpoints: (request) => this.downloads.placeCheckpoints(request),
     copyResults: (request) => copyStoredResults(this.store, request),
+    copyInputs: (request) => copyStoredInputs(this.store, request),
+    readSubmission: ({ task }) => {
+      const found = this.store.submissions.find(task)
+      return found ? { task: found.task, request: found.request } : null
+    },
+    compareInputs: (request) => compareInputs(this.store, request),
+    findMaker: ({ path }) => {
+      const found = this.store.made.find(path)
+      return found ? { task: String(found.task), path: found.path } : null
+    },
     copy: (request, running) => this.copy(request, running),
     recordCopied: (request) =>
       this.downloads.recordCopied(

@@ -3,7 +3,7 @@
  * process boundary and parts of them come from other machines.
  */
 import { z } from 'zod'
-import { clockSpanSchema, isErrorCode, receiptSchema } from '../../../base/index.ts'
+import { clockSpanSchema, inputDifferenceSchema, isErrorCode, receiptSchema } from '../../../base/index.ts'
 import { gitStateSchema } from './transfer/wire.ts'
 
 /** What ages are measured by. Without it, nothing is old. */
@@ -197,6 +197,11 @@ export const FILES_PROCESS_OPERATIONS = {
       reuses: z.boolean().optional(),
       /** The id of a pool's existing snapshot, to use instead of scanning. */
       snapshot: z.string().optional(),
+      /** The request as JSON, which is stored with the list of inputs, and the size of its array. */
+      submission: z.object({ request: z.string(), members: count }).optional(),
+      /** The task whose inputs are used instead of scanning, or else the one whose code is compared. */
+      sameCodeAs: z.string().optional(),
+      retryOf: z.string().optional(),
     }),
     result: z.strictObject({
       ...size,
@@ -400,6 +405,28 @@ export const FILES_PROCESS_OPERATIONS = {
   copyResults: {
     request: z.strictObject({ folder: z.string(), tasks: idRanges, to: z.string() }),
     result: z.strictObject({ files: count, bytes: count, beside: paths, missing: paths }),
+  },
+  copyInputs: {
+    request: z.strictObject({ task: z.string(), to: z.string() }),
+    result: z.strictObject({ files: count, bytes: count, beside: paths, missing: paths }),
+  },
+  /** The request of a task, or of its array. */
+  readSubmission: {
+    request: z.strictObject({ task: z.string() }),
+    result: z.strictObject({ task: z.string(), request: z.string() }).nullable(),
+  },
+  /** Without `other`, it compares with the folder, whose state is then in `git`. */
+  compareInputs: {
+    request: z.strictObject({ one: z.string(), other: z.string().optional(), secretFiles: paths }),
+    result: z.strictObject({
+      files: z.array(inputDifferenceSchema),
+      changed: count,
+      git: gitStateSchema.optional(),
+    }),
+  },
+  findMaker: {
+    request: z.strictObject({ path: z.string() }),
+    result: z.strictObject({ task: z.string(), path: z.string() }).nullable(),
   },
   /** Marks the files that `copy` wrote to `to` as interim results of a running task, so that its later results may overwrite them. */
   recordCopied: {

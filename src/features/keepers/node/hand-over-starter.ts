@@ -215,7 +215,7 @@ export class HandOverStarter {
     if (!remoteExecute || !leaseGating) return 'remote work is switched off on this machine'
     if (
       request.array !== undefined &&
-      Buffer.byteLength(JSON.stringify(request)) > LIMITS.handedRequestBytesMax
+      Buffer.byteLength(JSON.stringify({ ...request, asTyped: undefined })) > LIMITS.handedRequestBytesMax
     )
       return `the list of the array has more than ${formatSize(LIMITS.handedRequestBytesMax)}`
     const open = handOvers.all().filter(({ state }) => state !== 'over').length
@@ -454,6 +454,8 @@ export class HandOverStarter {
       folderSeen,
       retryOf,
       submittedAfter,
+      asTyped,
+      sameCodeAs,
       ...request
     }: RunRequest & { readonly names: NonNullable<RunRequest['names']> },
     keeper: KeeperCandidate,
@@ -463,7 +465,17 @@ export class HandOverStarter {
     const { folder, on } = request
     const { peer, name } = keeper
     const { taskId } = names
-    const scan = { ...request, names, tasksBefore, folderSeen, retryOf, on: undefined, attached: false }
+    const scan = {
+      ...request,
+      names,
+      tasksBefore,
+      folderSeen,
+      retryOf,
+      asTyped,
+      sameCodeAs,
+      on: undefined,
+      attached: false,
+    }
     const { sent, request: scanned } = (await host.hooks.one('folders')?.scan(scan)) ?? {}
     const { after } = scanned?.folderSeen ?? {}
     const { isSnapshot, notices } = this.planFolder(keeper, request)

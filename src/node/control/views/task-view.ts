@@ -157,6 +157,8 @@ export const taskSchema = z.object({
   usage: optional(
     z.object({ cpuMs: count, peakMemoryMib: optional(count), peakGpuMemoryMib: optional(count) }),
   ),
+  /** The models of the GPUs that the last attempt had. */
+  gpus: optional(list(text)),
   /** Set if the task has ended but some of its processes may still be running. `error` lists them, if they are known. */
   mayBeRunning: optional(z.literal(true)),
   /**
@@ -184,7 +186,7 @@ export const taskSchema = z.object({
       moved: optional(filesMovedSchema),
       home: optional(downloadStateSchema),
       /** The commit that was checked out, and whether tracked files differed from it. */
-      git: optional(z.object({ commit: text, isDirty: z.boolean() })),
+      git: optional(z.object({ commit: text, isDirty: z.boolean(), branch: optional(text) })),
       /** The latest checkpoint that this node has fetched from the worker. `home` is set once the checkpoint files have been written to the folder. */
       checkpoint: optional(
         z.object({ path: text, atUnixMs: unixMsField, home: optional(downloadStateSchema) }),
@@ -467,6 +469,10 @@ export type RunRequest = z.infer<typeof runRequestSchema> & {
         readonly after?: readonly (readonly [number, number])[] | undefined
       }
     | undefined
+  /** The request before any node has changed it, which is stored with the snapshot. */
+  readonly asTyped?: RunRequest | undefined
+  /** The task whose inputs are used instead of the folder as it is now. */
+  readonly sameCodeAs?: TaskId | undefined
   /** The task that this one repeats, and the tasks that `--after` has named for that one. */
   readonly retryOf?: TaskId | undefined
   readonly submittedAfter?: RunRequest['after']

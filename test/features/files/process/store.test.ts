@@ -419,6 +419,19 @@ test('above its limit of files, the store deletes only what no task needs', asyn
   expect(read((await mesh.begin('nas', waiting)).folder, 'a')).toBe('newer')
 })
 
+test('a full store deletes a large file before older small ones', async () => {
+  const mesh = new Household()
+  for (const files of [{ code: 'old' }, { code: 'newer', data: DATA }]) {
+    write(mesh.folder, files)
+    await mesh.call('desk', 'forget', { task: (await mesh.submit()).task })
+  }
+  const store = new FolderSnapshotStore(join(mesh.root, 'desk'))
+  vi.spyOn(store as unknown as { spaceLeft(): number }, 'spaceLeft').mockReturnValue(0)
+  store.evict(1)
+  expect(store.content.list().map(({ bytes }) => bytes)).toEqual(expect.arrayContaining([3, 5]))
+  expect(store.content.list()).toHaveLength(2)
+})
+
 test('results are copied as they came, and those that the store has lost are named', async () => {
   const mesh = new Household()
   const begun = await mesh.begin('attic', await mesh.submit())

@@ -4,6 +4,7 @@ import type { ComponentChildren, VNode } from 'preact'
 import { Dialog } from '../parts.tsx'
 import type { DashboardContext } from '../scene.ts'
 import { MetricCurvesChart } from './curves.tsx'
+import { RunDifference } from './difference.tsx'
 import { MachineDetails } from './machine-details.tsx'
 import { DialogHeading } from './parts.tsx'
 import { TaskDetails } from './task-details.tsx'
@@ -28,12 +29,16 @@ export function DetailsDialog({ opened, scene, isOld, onClose, children }: Detai
 
 function contentOf(opened: URLSearchParams, scene: DashboardContext): VNode {
   const [taskId, compared] = [opened.get('task'), opened.get('compare')]
+  const [one, other, ...more] = compared?.split(',') ?? []
   if (taskId !== null) return <TaskDetails key={taskId} taskId={taskId} scene={scene} />
   if (compared !== null)
     return (
       <>
         <DialogHeading title="Compare tasks" />
         <MetricCurvesChart taskIds={compared.split(',')} saysIfEmpty />
+        {one && other && more.length === 0 && scene.may.files && scene.may.output && (
+          <RunDifference one={one} other={other} />
+        )}
       </>
     )
   const machine = scene.view.machines.find(({ nodeId }) => nodeId === opened.get('machine'))

@@ -324,6 +324,7 @@ export class Downloads {
       const placed = isKept
         ? { ...EMPTY_RECEIPT, ...countResults(entries), stayed: result.deletes ? [] : files }
         : this.place(target, { ...result, growsInPlace }, staging, { ...came, entries, deleted }, base)
+      for (const { as } of placed.beside) store.made.add(result.task, `${folder}/${as}`)
       const removed = result.deletes && files.length > 0 && { removed: files }
       const receipt = { ...placed, ...removed, beside: [...damaged, ...placed.beside] }
       // A logged result is never placed again, so the log must not reach the disk before the files do.

@@ -1,20 +1,23 @@
-/** Copies downloaded results out of the content store, where they outlast later changes of the user's folder. */
+/** Copies inputs and downloaded results out of the content store, where they outlast later changes of the user's folder. */
 
 import { randomUUID } from 'node:crypto'
 import { chmodSync, mkdirSync, statSync, utimesSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { LIMITS } from '../../../../base/index.ts'
+import { invalidInput, LIMITS } from '../../../../base/index.ts'
 import { makeFolderSync } from '../../../../os/index.ts'
-import { decodeManifest, type Entry, filterEntries } from '../../core/index.ts'
+import { decodeManifest, type Entry, filterEntries, isOptional, pathsOf } from '../../core/index.ts'
+import { WriteBarrier } from '../barrier.ts'
 import { copyWithHoles } from '../copy-with-holes.ts'
-import { makeLink, wrapWriteErrors } from '../disk.ts'
+import { listFolderIfExists, makeLink, wrapWriteErrors } from '../disk.ts'
 import type { FilesOpRequest, FilesOpResult } from '../operations.ts'
+import { requireSubmission } from '../store/input-differences.ts'
 import { selectCurrentResults } from '../store/receipts.ts'
 import type { LoggedResult } from '../store/result-log.ts'
 import type { FolderSnapshotStore } from '../store/store.ts'
 import { chooseFileMode } from '../transfer/file-writer.ts'
 import { withLocalEntryNames } from '../transfer/pull.ts'
 import { DownloadStagingArea } from '../transfer/staging.ts'
+import { sizeOf } from '../walk.ts'
 import { placeDownloadedResults } from './placement.ts'
 
 /** No file in `to` is replaced: a result that differs from it gets a conflict name. */
@@ -59,6 +62,25 @@ export async function copyStoredResults(
   }
   const named = (paths: string[]): string[] => paths.slice(0, LIMITS.namedPathsMax)
   return { ...summary, beside: named(summary.beside), missing: named(summary.missing) }
+}
+
+/** Restores the folder of a submission, without the large results that it did not upload. @throws CodedError `input.invalid` */
+export async function copyStoredInputs(
+  store: FolderSnapshotStore,
+  { task, to }: FilesOpRequest<'copyInputs'>,
+): Promise<FilesOpResult<'copyInputs'>> {
+  const { folder, readEntries } = requireSubmission(store, task)
+  if (listFolderIfExists(to).length > 0)
+    throw invalidInput('--to', to, 'a new or empty folder for the inputs')
+  const entries = readEntries().filter((entry) => !isOptional(entry))
+  using _held = store.hold(entries)
+  wrapWriteErrors(to, () => makeFolderSync(to))
+  const [copied, missing]: [Entry[], string[]] = [[], []]
+  for (const entry of entries)
+    if (await stage(store, folder, entry, `${to}/${entry.path}`)) copied.push(entry)
+    else missing.push(entry.path)
+  await new WriteBarrier().add(to, pathsOf(copied.filter(({ kind }) => kind !== 'link'))).sync()
+  return { ...sizeOf(copied), beside: [], missing: missing.slice(0, LIMITS.namedPathsMax) }
 }
 
 /** The versions that a command saw of the files that `--delete` has deleted. */

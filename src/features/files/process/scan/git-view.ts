@@ -38,7 +38,12 @@ export async function readGitView(
 async function stateOf(folder: string): Promise<GitState | undefined> {
   const status = await git(folder, 'status', '--porcelain=v2', '--branch', '--no-ahead-behind', '-uno')
   const commit = status?.match(/^# branch\.oid (\w+)$/m)?.[1]
-  return gitStateSchema.safeParse({ commit, isDirty: /^[^#\n]/m.test(status ?? '') }).data
+  const branch = status?.match(/^# branch\.head ([^(].{0,200})$/m)?.[1]
+  return gitStateSchema.safeParse({
+    commit,
+    isDirty: /^[^#\n]/m.test(status ?? ''),
+    ...(branch && { branch }),
+  }).data
 }
 
 /** Runs git without optional locks, which could block the user's own git commands, and without a file system monitor. */

@@ -1,4 +1,4 @@
-/** The SQLite database of the result log and of the results written to users' folders. A pure worker never creates it. */
+/** The SQLite database of submissions, of the result log and of the results written to users' folders. A pure worker never creates it. */
 
 import { existsSync, mkdirSync } from 'node:fs'
 import { dirname } from 'node:path'
@@ -7,13 +7,27 @@ import { CodedError, MiB, tryOrUndefined } from '../../../../base/index.ts'
 import type { WriteBarrier } from '../barrier.ts'
 import { readDiskSpace, toWriteError } from '../disk.ts'
 
+/** A row of `placed` ends when its path is written again, so `made` keeps a copy. It begins with the rows of earlier versions. */
+const selectMade = (row: string): string =>
+  `SELECT ${['size', 'mtimeMs', 'ino'].map((name) => `${row}.result ->> '$.local.${name}' AS ${name}`).join(', ')},
+  abs(${row}.result ->> '$.task') AS task, ${row}.folder || '/' || ${row}.path AS path`
+const isMadeFile = (row: string): string =>
+  `${row}.result ->> '$.local.ino' > 0 AND ${row}.result ->> '$.task' != 0`
+
 const SCHEMA = `PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;
 CREATE TABLE IF NOT EXISTS results (revision INTEGER PRIMARY KEY AUTOINCREMENT, folder, id, task INTEGER, state, atUnixMs, body);
 CREATE INDEX IF NOT EXISTS of_folder ON results (folder);
 CREATE INDEX IF NOT EXISTS of_task ON results (task);
 CREATE INDEX IF NOT EXISTS of_state ON results (state, folder);
 CREATE TABLE IF NOT EXISTS placed (folder, path, result, isNew, UNIQUE (folder, path));
-CREATE TABLE IF NOT EXISTS deferred (folder, path, result, UNIQUE (folder, path))`
+CREATE TABLE IF NOT EXISTS deferred (folder, path, result, UNIQUE (folder, path));
+CREATE TABLE IF NOT EXISTS submissions (task INTEGER PRIMARY KEY, last, folder, atUnixMs, base, request, body);
+CREATE INDEX IF NOT EXISTS submitted_from ON submissions (folder, atUnixMs);
+CREATE TABLE IF NOT EXISTS made AS ${selectMade('placed')} FROM placed WHERE ${isMadeFile('placed')};
+CREATE INDEX IF NOT EXISTS of_version ON made (size, mtimeMs);
+CREATE TRIGGER IF NOT EXISTS was_made AFTER INSERT ON placed WHEN ${isMadeFile('new')} BEGIN
+  INSERT INTO made ${selectMade('new')};
+END`
 
 /** SQLITE_CORRUPT and SQLITE_NOTADB. */
 const DAMAGE_CODES = [11, 26]

@@ -19,11 +19,13 @@ import {
   indexByPath,
   inWalkOrder,
   isAtOrBelow,
+  isCode,
   isFile,
   isOptional,
   isSameEntry,
   LayeredFolder,
   nextOrder,
+  pathsOf,
   pickSmallestWithinBudget,
   retryOrder,
   submittedAtMs,
@@ -42,6 +44,7 @@ import { scanFolder } from '../scan/scan.ts'
 import { hashedName } from '../transfer/blocks.ts'
 import type { StoredFileTree } from '../tree-manifests.ts'
 import { sizeOf } from '../walk.ts'
+import { listChangedInputs, requireSubmission } from './input-differences.ts'
 import { isUneditedResult, localStampsOf, type PlacedResultsByPath } from './placed-results.ts'
 import type { FolderSnapshotStore, Snapshot } from './store.ts'
 import { buildResultLayer, requireUndamaged } from './task-folder.ts'
@@ -72,6 +75,7 @@ export class Snapshots {
     const last = store.isKept(folder) && (store.newest.get(hashedName(folder)) as Snapshot)
     if (last)
       return this.keep(request, { ...last, snapshot: { ...last.snapshot, order: this.orderAfter(last) } })
+    if (request.sameCodeAs !== undefined) return this.repeat(request, request.sameCodeAs)
     const { view, state } = known ?? (await readGitView(folder))
     return await store.turns.run(folder, async () => {
       const scratch = [PROJECT_TOOLS.scratchFolder].filter((path) => existsSync(join(folder, path, '..')))
@@ -100,6 +104,7 @@ export class Snapshots {
       const isNew = this.recordLeftOut(folder, found)
       const notices = [
         ...notice('files.repaired', { paths: restored }),
+        ...this.compareCode(request.retryOf, tree),
         ...notice('files.not_uploaded', {
           cause: ', because git ignores them, although they were made or changed here since the last task',
           paths: found.newlyIgnored.filter((path) => isNew(path) || placed.has(path)),
@@ -113,6 +118,46 @@ export class Snapshots {
       )
       return { ...this.keep(request, tree, notices), leftOut }
     })
+  }
+
+  /** Gives a task the inputs of an earlier one. @throws CodedError `files.inputs_unknown`, `files.inputs_gone` */
+  private repeat(request: ScanRequest, earlier: string): ScanSummary {
+    const { store } = this
+    const { folder, about, after, also, readEntries } = requireSubmission(store, earlier)
+    const isGone = (entry: Entry): boolean => isFile(entry) && !store.locate(folder, entry)
+    const { gone = [], entries = [] } = Object.groupBy(readEntries(), (entry) =>
+      isGone(entry) ? 'gone' : 'entries',
+    )
+    const needed = gone.filter((entry) => !isOptional(entry))
+    if (needed.length > 0)
+      throw new CodedError('files.inputs_gone', { taskId: earlier, paths: formatFirstFew(pathsOf(needed)) })
+    const snapshot: Snapshot['snapshot'] = {
+      order: nextOrder(Date.now(), store.newest.find(hashedName(folder))?.snapshot?.order),
+      since: store.log.newest(folder)?.revision ?? 0,
+      downloaded: store.log.newest(folder, 'relayed')?.id,
+      isRepeat: true,
+      also,
+      ...{ live: [], edited: [], after: [], pinned: [], open: [] },
+    }
+    const tree = { folder, entries, about, snapshot, deleted: [], manifest: encodeManifest(entries) }
+    const files = gone[0] && `earlier results that are no longer stored (${formatFirstFew(pathsOf(gone))})`
+    const lacking = notice('files.results_missing', {
+      reader: 'this task',
+      files,
+      advice: 'the first one may have read them',
+    })
+    return this.keep({ ...request, after: after as [number, number][] }, tree, lacking)
+  }
+
+  private compareCode(task: string | undefined, now: Snapshot): Notice[] {
+    const before = task === undefined ? undefined : this.store.submissions.find(task)
+    if (before === undefined) return []
+    const [one, other] = [before.readEntries(), now.entries].map((all) => all.filter(isCode)) as [
+      Entry[],
+      Entry[],
+    ]
+    const changed = listChangedInputs(this.store, { ...before, entries: one }, { ...now, entries: other })
+    return notice('files.code_changed', { task, paths: changed.map(({ path }) => path) })
   }
 
   /** @returns whether no earlier scan of the folder has left a path out. A repository is news only once on a machine. */
@@ -353,6 +398,8 @@ export class Snapshots {
       isFile(named.at(path)) && whole.at(path, 0) === undefined && !existsSync(`${folder}/${path}`)
     const own = { ...tree, entries: whole.entries(), snapshot: { ...snapshot, pinned } }
     const kept = store.keepSnapshot(task, own, whole.revision === 0 ? tree.manifest : undefined)
+    const { submission } = request
+    if (submission) store.submissions.add(task, submission.members, submission.request, kept)
     const unlisted = followsEdits
       ? []
       : delivered.filter((id) => !results.some((one) => id === one.task || id === one.submission))

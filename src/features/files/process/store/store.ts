@@ -4,7 +4,7 @@
  *   sent/<task>/manifest     a snapshot; `ended` beside it says that no attempt needs its content any more
  *   newest/<hash>/manifest   the last scan of a folder; `stored` beside it says that none of its content was deleted since
  *   content/                 see `ContentStore`
- *   results.db               see `ResultLog`, `DownloadedResultIndex` and `DeferredResults`
+ *   results.db               see `ResultLog`, `DownloadedResultIndex`, `DeferredResults`, `SubmissionLog` and `MadeFiles`
  *   kept-for/<id>/<name>     at a keeper, an empty folder that stands for one of another machine
  */
 
@@ -32,8 +32,10 @@ import { fileEntry, sizeOf } from '../walk.ts'
 import { ContentStore } from './content-store.ts'
 import { Database } from './database.ts'
 import { DeferredResults } from './deferred-results.ts'
+import { MadeFiles } from './made-files.ts'
 import { DownloadedResultIndex, withWorkerFileStamps } from './placed-results.ts'
 import { type LoggedResult, ResultLog } from './result-log.ts'
+import { SubmissionLog } from './submissions.ts'
 
 const COARSEST_FILE_TIME_MS = 2000
 
@@ -47,6 +49,8 @@ export class FolderSnapshotStore {
   readonly log: ResultLog
   readonly placed: DownloadedResultIndex
   readonly deferred: DeferredResults
+  readonly submissions: SubmissionLog
+  readonly made: MadeFiles
   readonly sent: TreeManifestStore
   readonly newest: TreeManifestStore
   /** A per-folder queue, so that results are never written to a folder while its snapshot is being taken. */
@@ -65,6 +69,8 @@ export class FolderSnapshotStore {
     this.log = new ResultLog(database)
     this.placed = new DownloadedResultIndex(database, join(root, 'results'))
     this.deferred = new DeferredResults(database, this.content)
+    this.submissions = new SubmissionLog(database)
+    this.made = new MadeFiles(database)
     this.sent = new TreeManifestStore(join(root, 'sent'))
     this.newest = new TreeManifestStore(join(root, 'newest'))
   }
@@ -154,10 +160,13 @@ export class FolderSnapshotStore {
   }
 
   expireResults(clockSpans: readonly ClockSpan[]): void {
-    if (existsSync(this.content.root)) this.log.expire(clockSpans)
+    if (!existsSync(this.content.root)) return
+    this.log.expire(clockSpans)
+    this.submissions.trim()
+    this.made.trim()
   }
 
-  /** Deletes the oldest content that no task needs until `bytes` fit and `filesMax` files are left. @returns the number of deleted bytes. */
+  /** Deletes content that no task needs, large files and old ones first, until `bytes` fit and `filesMax` files are left. @returns the number of deleted bytes. */
   evict(bytes: number, filesMax: number = LIMITS.storedFilesMax): number {
     if (!existsSync(this.content.root)) return 0
     const pending = this.log.trim()
@@ -172,7 +181,10 @@ export class FolderSnapshotStore {
       syncPathSync(this.newest.folderOf(id))
     }
     let deleted = 0
-    for (const file of files) {
+    const isLarge = (file: (typeof files)[number]): boolean => file.bytes > LIMITS.storedSmallFileBytesMax
+    for (const file of excess > 0
+      ? [...files.filter(isLarge), ...files.filter((one) => !isLarge(one))]
+      : files) {
       const isWritten = basename(file.place).startsWith('part-') && this.held.size > 0
       if ((deleted >= excess && excessFiles <= 0) || needed.has(file.place) || isWritten) continue
       rmSync(file.place)

@@ -115,6 +115,8 @@ export const submissionOrderSchema = z.object({
   /** Results whose mtime the submitter set back for tools like `make`, as `[path, mtime]` (`../placing/result-backdater.ts`). */
   backdated: z.array(z.tuple([path, number])).optional(),
   pinned: paths,
+  /** The task repeats an earlier one, and gets no results but those of its `--after`. */
+  isRepeat: z.boolean().optional(),
   /** The paths of `--with` and `--checkpoint`. */
   also: paths,
   /** The id of the last result that had been downloaded from a keeper when the snapshot was taken. */
@@ -153,6 +155,7 @@ export const hasModes = (result: { readonly folderTimes?: unknown }): boolean =>
 export const gitStateSchema = z.object({
   commit: z.string().regex(/^[0-9a-f]{40,64}$/),
   isDirty: z.boolean(),
+  branch: z.string().max(LIMITS.fileNameBytesMax).optional(),
 })
 export type GitState = z.infer<typeof gitStateSchema>
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { LIMITS } from '../../../src/base/index.ts'
-import { TrainingMetricParser } from '../../../src/features/dashboard/node/metric-reader.ts'
-import { LineSplitter } from '../../../src/features/dashboard/node/task-output.ts'
+import { TrainingMetricParser } from '../../../src/features/runs/metric-reader.ts'
+import { LineSplitter } from '../../../src/features/runs/output-reader.ts'
 
 function curvesOf(format: ConstructorParameters<typeof TrainingMetricParser>[0], text: string) {
   const reader = new TrainingMetricParser(format)

@@ -1,7 +1,7 @@
 /** Extracts training metrics from task output, CSV or JSON Lines, and turns each into a curve. */
 
-import { LIMITS, tryOrUndefined } from '../../../base/index.ts'
-import type { MetricCurve } from '../spec.ts'
+import { LIMITS, tryOrUndefined } from '../../base/index.ts'
+import type { MetricCurve } from './spec.ts'
 
 type Row = readonly (readonly [name: string, value: number])[]
 
@@ -52,11 +52,11 @@ export class TrainingMetricParser {
     }
   }
 
-  /** One curve per metric. Metrics with fewer than two values are omitted, unless they have become NaN or infinite. */
-  curves(): ReadonlyMap<string, MetricCurve> {
+  /** One curve per metric. Metrics with fewer than `valuesMin` values are omitted, unless they have become NaN or infinite. */
+  curves(valuesMin = 2): ReadonlyMap<string, MetricCurve> {
     return new Map(
       [...this.metrics].flatMap(([name, samples]) =>
-        samples.values.length < 2 && samples.nanSince === undefined ? [] : [[name, curveOf(samples)]],
+        samples.values.length < valuesMin && samples.nanSince === undefined ? [] : [[name, curveOf(samples)]],
       ),
     )
   }

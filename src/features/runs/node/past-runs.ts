@@ -1,0 +1,156 @@
+/** Compares and repeats tasks, from the requests that the files process has stored with their inputs. */
+
+import { CodedError, quoteForShell, type TaskId, toCodedError } from '../../../base/index.ts'
+import { formatDuration } from '../../../base/values/index.ts'
+import {
+  CORE_CALLS,
+  type RunRequest,
+  runRequestSchema,
+  type TaskDetailView,
+  type TaskView,
+} from '../../../node/control/index.ts'
+import { buildRetryRequest, fromJson, type Host, withArrayLine } from '../../../node/index.ts'
+import { readOptionField } from '../../../node/task-options/index.ts'
+import type { FileTransfers } from '../../files/index.ts'
+import type { RunDifference } from '../spec.ts'
+
+type Facts = Readonly<Record<string, string | undefined>>
+
+/** These fields have lines of their own, or say nothing about what a task computes. */
+const UNCOMPARED = /^(argv|env|secrets|secretValues|array\.lines|name|keeper|on)$/
+
+export class PastRuns {
+  private readonly host: Host
+  private readonly files: () => FileTransfers['client']
+  private readonly viewOf: (id: TaskId) => Promise<TaskDetailView>
+
+  constructor(host: Host, files: PastRuns['files'], viewOf: PastRuns['viewOf']) {
+    this.host = host
+    this.files = files
+    this.viewOf = viewOf
+  }
+
+  /** The request of a task as it was typed. That of an array member is narrowed to a single task. */
+  async readRequest(id: TaskId): Promise<RunRequest | undefined> {
+    const stored = await this.files().call('readSubmission', { task: id })
+    if (stored === null) return undefined
+    const whole = fromJson(runRequestSchema, stored.request, 'stored request')
+    const { array, ...single } = whole
+    if (stored.task === id || array === undefined) return whole
+    const index = indexAt(array.indices, Number(id) - Number(stored.task) - 1)
+    const member = withArrayLine(single, array.lines?.[index - 1], index)
+    return {
+      ...member,
+      env: { ...member.env, POPULI_ARRAY_INDEX: String(index) },
+      on: array.machines?.[index - 1] ?? member.on,
+      name: member.name && `${member.name}[${array.machines?.[index - 1] ?? index}]`,
+      folder: member.folder && { ...member.folder, isShared: undefined },
+    }
+  }
+
+  async compare(one: TaskId, other: TaskId | undefined): Promise<RunDifference> {
+    const read = (id: TaskId) => Promise.all([this.viewOf(id), this.readRequest(id)])
+    const [[view, request], [otherView, otherRequest] = []] = await Promise.all([
+      read(one),
+      other && read(other),
+    ])
+    const secretFiles = [request, otherRequest].flatMap((each) => Object.values(each?.secrets ?? {}))
+    let unknown: string | undefined
+    const compared = await this.files()
+      .call('compareInputs', { one, other, secretFiles })
+      .catch((thrown: unknown) => {
+        const error = toCodedError(thrown)
+        if (error.code !== 'files.inputs_unknown' || other === undefined) throw error
+        if (view.folder ?? otherView?.folder) unknown = error.message
+      })
+    const hasRequests = request !== undefined && otherRequest !== undefined
+    const [a, b] = otherView
+      ? [
+          this.listFacts(view, hasRequests ? request : undefined),
+          this.listFacts(otherView, hasRequests ? otherRequest : undefined),
+        ]
+      : [listGitFacts(view.folder?.git), listGitFacts(compared?.git)]
+    const options = [...new Set([...Object.keys(a), ...Object.keys(b)])]
+      .filter((name) => a[name] !== b[name])
+      .map((name) => ({ name, one: a[name], other: b[name] }))
+    const { files = [], changed = 0 } = compared ?? {}
+    return { options, files, moreFiles: changed - files.length, unknown }
+  }
+
+  /** @throws CodedError `files.inputs_unknown`, `files.inputs_gone`, `task.no_retry` */
+  async repeat(id: TaskId, secretValues: RunRequest['secretValues']): Promise<TaskView> {
+    const { node, control, registry } = this.host
+    const request = await this.readRequest(id)
+    if (request?.folder === undefined) throw new CodedError('files.inputs_unknown', { taskId: id })
+    if (request.terminal) throw new CodedError('task.no_retry', { taskId: id, why: 'it needs a terminal' })
+    const record = node.submitter.get(id)?.task.record
+    if (record?.endedUnixMs !== undefined) buildRetryRequest(record, { onlyFailed: false })
+    // An older keeper would lay the results of other tasks over the inputs.
+    const hasOldKeeper = registry
+      .list()
+      .some(({ peer }) => registry.isAdmin(peer) && node.features.lacks(peer, 'same_code'))
+    const repeated: RunRequest = {
+      ...request,
+      ...(hasOldKeeper && { keeper: 'here' }),
+      after: undefined,
+      deadlineUnixMs: undefined,
+      traceparent: undefined,
+      input: undefined,
+      awaitsStart: false,
+      secretValues,
+      folder: { ...request.folder, followsEdits: undefined },
+      retryOf: id,
+      sameCodeAs: id,
+    }
+    return (await control.handlerOf(CORE_CALLS.submit)(repeated)) as TaskView
+  }
+
+  /** Without a request, as for a task of version 0.4, only the view is known. */
+  private listFacts(view: TaskDetailView, request: RunRequest | undefined): Facts {
+    const options = this.host.taskOptions.flatMap((option) => {
+      const value = UNCOMPARED.test(option.field) ? undefined : readOptionField(request ?? view, option)
+      const text =
+        typeof value === 'number' && option.field.endsWith('Ms') && !option.field.endsWith('UnixMs')
+          ? formatDuration(value)
+          : value
+      return value === undefined
+        ? []
+        : [
+            [
+              option.field,
+              option.flag.replace(/ .*/, ''),
+              typeof text === 'string' ? text : JSON.stringify(text),
+            ],
+          ]
+    })
+    // Several flags can share one field.
+    const flags = new Map(options.toReversed().map(([field, flag, text]) => [field, [flag, text]]))
+    return {
+      command: quoteForShell(request?.argv ?? view.argv),
+      ...Object.fromEntries(flags.values()),
+      ...Object.fromEntries(Object.entries(request?.env ?? {}).map(([name, value]) => [`$${name}`, value])),
+      secrets:
+        Object.keys(request?.secrets ?? {})
+          .sort()
+          .join(', ') || undefined,
+      folder: request?.folder?.path,
+      ...listGitFacts(view.folder?.git),
+      machine: view.node,
+      GPU: view.gpus?.join(', '),
+    }
+  }
+}
+
+const listGitFacts = (git: NonNullable<TaskView['folder']>['git']): Facts => ({
+  branch: git?.branch,
+  commit: git && `${git.commit.slice(0, 12)}${git.isDirty ? ' with uncommitted changes' : ''}`,
+})
+
+function indexAt(ranges: readonly (readonly [number, number])[], position: number): number {
+  let left = position
+  for (const [first, last] of ranges) {
+    if (left <= last - first) return first + left
+    left -= last - first + 1
+  }
+  return Number.NaN
+}

@@ -1,0 +1,79 @@
+/** The control calls about past runs. Only the machine on which a task was typed knows its inputs. */
+
+import { z } from 'zod'
+import { inputDifferenceSchema } from '../../base/index.ts'
+import {
+  absent,
+  count,
+  defineCall,
+  list,
+  NO_AUDIT,
+  optional,
+  runRequestSchema,
+  taskIdField,
+  taskSchema,
+  text,
+} from '../../node/control/index.ts'
+import { SUBMITTING_ROLES } from '../../node/roles/index.ts'
+
+const names = z.record(text, text)
+
+const runDifferenceSchema = z.object({
+  /** The command, options, variables, commit and hardware that differ. */
+  options: list(z.object({ name: text, one: absent(text), other: absent(text) })),
+  files: list(inputDifferenceSchema),
+  /** The number of changed files that did not fit into `files`. */
+  moreFiles: count,
+  /** Why the files were not compared. */
+  unknown: optional(text),
+})
+export type RunDifference = z.infer<typeof runDifferenceSchema>
+
+export interface MetricCurve {
+  /** The label of the x axis, such as `step`. */
+  readonly axis: string
+  readonly points: readonly (readonly [x: number, y: number])[]
+  /** The exact latest value. Unlike `points`, it is never averaged. */
+  readonly last: number
+  /** If the metric has become NaN or infinite, the position at which that began, such as `step 21`. */
+  readonly nanSince: string | undefined
+}
+
+export const RUN_CALLS = {
+  /** Finds the task that has made a downloaded file, and the path that the file had then. */
+  findMaker: defineCall({
+    route: 'POST /v1/runs/maker',
+    roles: SUBMITTING_ROLES,
+    input: z.object({ path: text.startsWith('/') }),
+    output: z.object({ taskId: taskIdField, path: text }),
+    isSlow: true,
+    audit: NO_AUDIT,
+  }),
+  /** The variables of a task with a folder, and the source of each secret. */
+  variables: defineCall({
+    route: 'POST /v1/runs/variables',
+    roles: SUBMITTING_ROLES,
+    input: z.object({ task: taskIdField }),
+    output: z.object({ env: absent(names), secrets: absent(names) }),
+    isSlow: true,
+    audit: NO_AUDIT,
+  }),
+  /** Compares two tasks, or one with its folder as it is now. */
+  compareRuns: defineCall({
+    route: 'POST /v1/runs/difference',
+    roles: SUBMITTING_ROLES,
+    input: z.object({ one: taskIdField, other: optional(taskIdField) }),
+    output: runDifferenceSchema,
+    isSlow: true,
+    audit: NO_AUDIT,
+  }),
+  /** Submits a task or one member again, with the inputs that it was submitted with. */
+  repeatRun: defineCall({
+    route: 'POST /v1/runs/repeat',
+    roles: SUBMITTING_ROLES,
+    input: z.object({ task: taskIdField, secretValues: runRequestSchema.shape.secretValues }),
+    output: taskSchema,
+    isSlow: true,
+    audit: ({ task }) => ({ action: 'task.retry', subject: task }),
+  }),
+}

@@ -1,0 +1,101 @@
+/** The four questions about past runs, after two sweeps from branches that no longer exist. */
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { TestMesh } from './support/mesh.ts'
+import { UserShell } from './support/user-shell.ts'
+
+let mesh: TestMesh
+
+beforeAll(async () => {
+  mesh = await TestMesh.form(['nas', 'laptop', 'desk'], { POPULI_LEASE_TTL_MS: '120000' })
+})
+afterAll(() => mesh?.end())
+
+const TRAIN = `WIDTH=1
+mkdir -p out; echo "weights $WIDTH $1 $SEED \${#HF_TOKEN}" > out/model-$1
+echo "step 1 loss 9"; echo "step 2 loss 0.$((WIDTH * $1))"`
+
+it.each(['here', 'nas'])(
+  'keeper %s: what made it, what differed, which was best, and the same again',
+  async (keeper) => {
+    const user = new UserShell(mesh.get('laptop'), { HF_TOKEN: 'hunter2-hunter2' })
+    const sweep = (branch: string, width: number, seed: number) =>
+      user.out(`git checkout -qfb ${branch} main; sed -i s/WIDTH=1/WIDTH=${width}/ train.sh; echo KEY=hunter${seed} > .env.local
+      id=$(printf '3\\n1\\n2\\n' | populi submit --files --on desk --keeper ${keeper} --name ${branch}-${keeper} --each - --env SEED=${seed} --env HF_TOKEN -- sh train.sh)
+      populi wait -q $id; echo $id`)
+    await user.does(
+      `cat > train.sh <<'E'\n${TRAIN}\nE\necho out > .gitignore; git init -qb main; git add .; git commit -qm first`,
+    )
+    const first = await sweep('narrow', 2, 7)
+    await user.does('mv out/model-1 out/best')
+    const second = await sweep('wide', 3, 8)
+    await user.does('git checkout -qf main; git branch -D narrow wide')
+
+    const { metric, tasks } = JSON.parse(await user.out(`populi best ${first} ${second} --json`))
+    expect([metric, ...tasks.map(({ value }: { value: number }) => value)]).toEqual([
+      'loss',
+      0.2,
+      0.3,
+      0.4,
+      0.6,
+      0.6,
+      0.9,
+    ])
+    const best = tasks[0].taskId
+    expect(await user.out(`populi best ${first}`)).toMatch(
+      /^LOSS +TASK.*\n *0\.2 +\d+ +narrow-\w+\[2\] +completed +sh train.sh 1\n/,
+    )
+
+    const made = await user.out('populi task --made out/best')
+    for (const line of [
+      `task +${best}`,
+      'made .*/out/model-1',
+      'command +sh train.sh 1',
+      'variables +SEED=7',
+      'branch +narrow',
+      'node +desk',
+      'commit .*uncommitted',
+    ])
+      expect(made).toMatch(new RegExp(`^${line}`, 'm'))
+    expect((await user.type('populi task --made train.sh')).code).toBe(3)
+
+    const difference = await user.out(`populi diff ${first} ${second}`)
+    for (const line of [
+      '# $SEED: 7 -> 8',
+      '# branch: narrow -> wide',
+      '# changed, may hold secrets: .env.local',
+      '-WIDTH=2\n+WIDTH=3',
+    ])
+      expect(difference).toContain(line)
+    expect(made + difference).not.toContain('hunter')
+    expect(await user.out(`populi diff ${best}`)).toMatch(/# branch: narrow -> main\n.*-WIDTH=2\n\+WIDTH=1/s)
+    const restored = `populi files ${best} --inputs --to ../old >&2; populi diff ${first} ${second} | patch -s -d ../old -p1; ls -A ../old; head -1 ../old/train.sh`
+    expect(await user.out(restored)).toBe('.env.local\n.gitignore\ntrain.sh\nWIDTH=3')
+
+    const again = await user.does(
+      `id=$(populi retry --same-code ${best}); populi wait -q $id; populi files $id --to ../again >&2; cat ../again/out/*`,
+    )
+    expect(again.out).toBe(await user.out('cat out/best'))
+    const plain = await user.does(`populi wait -q $(populi retry ${best})`)
+    expect(plain.err).toContain(`the code has changed since task ${best}: train.sh`)
+  },
+)
+
+it('inputs that are gone are named, and nothing runs in their place', async () => {
+  const user = new UserShell(mesh.get('laptop'))
+  const id = await user.out(
+    'echo first version > a.py; echo 1 > b.py; populi submit --files --on desk -- cat a.py',
+  )
+  await user.does(`populi wait -q ${id}; echo 2 > a.py
+    rm $(grep -rlx 'first version' ${mesh.get('laptop').dataDir}/files/content)`)
+  expect(await user.type(`populi retry --same-code ${id}`)).toMatchObject({
+    code: 3,
+    out: '',
+    err: expect.stringContaining('in the folder: a.py\n'),
+  })
+  expect(await user.out(`populi diff ${id}`)).toBe('# changed, no longer stored: a.py')
+  expect(await user.type(`populi files ${id} --inputs --to ../old`)).toMatchObject({
+    code: 3,
+    err: expect.stringContaining('no longer has a.py'),
+  })
+  expect(await user.out('ls ../old')).toBe('b.py')
+})
