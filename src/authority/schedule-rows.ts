@@ -77,7 +77,7 @@ const schedule = z.object({
   doneUntilUnixMs: unixMs,
   /** The time of the last takeover. The log may lack entries that the previous leader wrote before it (ADR 0050). */
   takenOverUnixMs: unixMs.optional(),
-  /** The machine that may start this schedule's runs on its own, without the leader (ADR 0071). */
+  /** The machine that may start this schedule's runs on its own, without the leader (ADR 0062). */
   anchor: peer.optional(),
   /** The number of the newest run. */
   runs: count,

@@ -53,7 +53,7 @@ const membershipSchema = z.object({
 })
 export type GroupRankInfo = z.output<typeof membershipSchema>
 
-/** Asks the worker to mask these secrets reversibly in standard output, with placeholders derived from `key` (ADR 0104). */
+/** Asks the worker to mask these secrets reversibly in standard output, with placeholders derived from `key` (ADR 0086). */
 export const placeholderTermsSchema = z.object({
   key: z.string().max(LIMITS.idBytesMax),
   names: z.array(z.string()),

@@ -298,7 +298,7 @@ export function decisionsPage(files: readonly TextFile[]): string {
   })
   return page('Decisions', [
     'Each decision that somebody could argue with has a short record: context, decision, what was rejected, consequences.',
-    'A line `Subject: …` below its heading puts it into a group. When a later decision replaces one, the earlier record says so.',
+    'A line `Subject: …` below its heading puts it into a group. A record says what holds today, so a later decision rewrites it or is merged into it.',
     '',
     ...sections,
   ])

@@ -1,4 +1,4 @@
-/** Lets the node's account act as the user of an image, so that the guardian can signal the command and the results belong to the account (ADR 0103). */
+/** Lets the node's account act as the user of an image, so that the guardian can signal the command and the results belong to the account (ADR 0085). */
 import { CodedError, formatNoticeLines, LIMITS, notice } from '../../base/index.ts'
 import type { ResolvedImage } from '../execution.ts'
 import { NODE_CONTAINER_LABEL } from './places.ts'

@@ -72,7 +72,7 @@ export class AttemptLeases {
     this.isBound = init.isBound
   }
 
-  /** Starts both leases. @param fullTtlMs the TTL to renew with; the lease is granted for a shorter time (ADR 0028). */
+  /** Starts both leases. @param fullTtlMs the TTL to renew with; the lease is granted for a shorter time (ADR 0017). */
   begin({ clockMs, ttlMs }: LeaseStart, fullTtlMs: number): void {
     const { leaseId, attachedTtlMs, now, driftRatio, stopBudget } = this.init
     const isShort = ttlMs < fullTtlMs

@@ -1,5 +1,5 @@
 /**
- * Reversible masking, for standard output that `populi run` writes to a pipe or file (ADR 0104). The worker replaces each secret by a
+ * Reversible masking, for standard output that `populi run` writes to a pipe or file (ADR 0086). The worker replaces each secret by a
  * placeholder of the same length, such as `***k3Zq_a7B*****`, which spools and logs store. The submitter restores it for that one reader.
  */
 import { createHmac, randomBytes } from 'node:crypto'

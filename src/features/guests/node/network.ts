@@ -1,4 +1,4 @@
-/** The network namespace of a guest's task. slirp4netns connects it to every address but those of the machine's loopback (ADR 0105). */
+/** The network namespace of a guest's task. slirp4netns connects it to every address but those of the machine's loopback (ADR 0087). */
 
 import { spawn } from 'node:child_process'
 import { closeSync, readFileSync, readSync } from 'node:fs'

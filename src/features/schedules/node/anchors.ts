@@ -1,5 +1,5 @@
 /**
- * The leader's side of schedules that are pinned to a machine with `--on` (ADR 0071). The *anchor* in the log is the machine that may be
+ * The leader's side of schedules that are pinned to a machine with `--on` (ADR 0062). The *anchor* in the log is the machine that may be
  * running a schedule without a leader. It is set before that machine gets its copy, and changes only when the machine has confirmed that
  * it has dropped the copy, or is retired or expelled.
  */

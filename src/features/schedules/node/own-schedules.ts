@@ -1,5 +1,5 @@
 /**
- * Runs the schedules that are pinned to this machine while no leader begins their runs (ADR 0071). The leader sends this machine a copy
+ * Runs the schedules that are pinned to this machine while no leader begins their runs (ADR 0062). The leader sends this machine a copy
  * of each schedule, and collects the runs after reconnecting. The runs are tasks in this node's journal.
  */
 
