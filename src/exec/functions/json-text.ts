@@ -3,13 +3,9 @@ import { invalidInput } from '../../base/index.ts'
 /** `JSON.stringify` turns these into `{}`, whatever they hold. */
 const OPAQUE_CLASSES = [Map, Set, RegExp, Promise, ArrayBuffer]
 
-function refuseLoss(key: string, value: unknown): unknown {
-  const lost =
-    typeof value === 'number'
-      ? !Number.isFinite(value) && `${value}`
-      : typeof value === 'object' && OPAQUE_CLASSES.find((one) => value instanceof one)?.name
-  if (lost) throw new TypeError(key === '' ? lost : `${lost} in ${key}`)
-  return value
+function nameLostValue(value: unknown): string | undefined {
+  if (typeof value === 'number') return Number.isFinite(value) ? undefined : `${value}`
+  return typeof value === 'object' ? OPAQUE_CLASSES.find((one) => value instanceof one)?.name : undefined
 }
 
 /**
@@ -21,12 +17,18 @@ function refuseLoss(key: string, value: unknown): unknown {
 export function stringifyJsonOrThrow(value: unknown, what: string): string {
   let text: string | undefined
   let got = `a ${typeof value}`
+  let lost: string | undefined
+  const noteLoss = (key: string, part: unknown): unknown => {
+    const name = nameLostValue(part)
+    if (name !== undefined) lost ??= key === '' ? name : `${name} in ${key}`
+    return part
+  }
   try {
-    text = JSON.stringify(value === undefined ? null : value, refuseLoss)
+    text = JSON.stringify(value === undefined ? null : value, noteLoss)
   } catch (thrown) {
-    // Also a cycle, a bigint, or a `toJSON` that throws.
+    // A cycle, a bigint, or a `toJSON` that throws.
     got = thrown instanceof Error ? (thrown.message.split('\n', 1)[0] ?? '') : String(thrown)
   }
-  if (text !== undefined) return text
-  throw invalidInput(what, got, 'a value that JSON can represent')
+  if (text !== undefined && lost === undefined) return text
+  throw invalidInput(what, lost ?? got, 'a value that JSON can represent')
 }
