@@ -60,10 +60,8 @@ export const NOTICES = {
     'files.decomposed':
       'Linux does not find these names as people type them, because they are stored in the Unicode form NFD; rename them, or use a pattern: {paths}',
     'files.old_node': '{node} needs an update{effect}',
-    'files.code_changed':
+    'task.code_changed':
       'the code has changed since task {task}: {paths}; `populi retry --same-code {task}` runs it as it was',
-    'files.database_stays':
-      'the server keeps its own database, and your changed one stays here: {paths}; `populi cp` replaces it on purpose',
     'task.other_image':
       '{node} has a build of {image} from {there}, and yours is from {here}; `{command}` sends yours',
     'files.moved_on_worker': 'the {path} that was made on the worker is now called {as}',

@@ -484,7 +484,10 @@ export const REASONS = {
     'the task has to wait for earlier tasks of its session',
     '`populi tasks` lists them, and `populi cancel ID` ends one',
   ),
-  replaced: reason('a newer task of its session, or `populi restart`, has replaced the task', NOTHING_TO_DO),
+  replaced: reason(
+    'a newer task of its session, or the restart of a server, has replaced the task',
+    NOTHING_TO_DO,
+  ),
   cancelled_by_user: reason('the task was cancelled by its owner', NOTHING_TO_DO),
   local_execution_ended: reason(
     'the task had to be ended on the node where it was submitted',

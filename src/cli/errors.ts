@@ -22,8 +22,8 @@ const EXIT_USAGE = 2
 /** Habits from other programs, as patterns of `COMMAND: ERROR`, and the form that populi has for each. */
 const HABITS: readonly (readonly [mistake: RegExp, form: string])[] = [
   [
-    /^populi: .* 'restart'/,
-    '`populi retry ID` runs a task again, and `populi service restart` restarts this node',
+    /^restart: missing/,
+    '`populi restart NAME` restarts a server, and `populi service restart` restarts this node',
   ],
   [/^run: .* '(-d|--detach)'/, '`populi submit -- COMMAND` runs a command in the background'],
   [/^(run|submit|shell|exec): .* '-e/, '`--env NAME=VALUE` sets a variable'],

@@ -7,7 +7,6 @@ import { cli } from './support.ts'
 
 test.each([
   ['restart', '`populi service restart`'],
-  ['restart last', '`populi retry ID`'],
   ['shell desk uptime', '`populi run --on NODE -- COMMAND`'],
   ['shell desk ls -l', '`populi run --on NODE -- COMMAND`'],
   ['run -d train', '`populi submit -- COMMAND`'],

@@ -102,7 +102,10 @@ it('a second server with the same name has data of its own, and other tasks get 
   const ids = [await user.out(serve), await user.out(serve)]
   for (const id of ids) await user.until(`populi logs ${id}`, /^1$/)
   expect(await user.out('populi run --files --on desk -- ls')).toBe('')
-  expect((await user.type('populi restart last')).code).toBe(4)
+  expect(await user.type('populi restart last')).toMatchObject({
+    code: 4,
+    err: expect.stringContaining('`populi retry '),
+  })
   await user.does(`populi cancel ${ids.join(' ')}`)
 })
 

@@ -133,6 +133,7 @@ export const ADDITIVE_FIELDS: readonly string[] = [
   'files_room_bytes',
   'account',
   'disk_full',
+  'down_servers',
   'limit_obstacles',
   'no_commands',
   'no_guests',

@@ -33,6 +33,8 @@ const TESTED_BY: Partial<Record<NoticeCode, readonly [file: string, expected: st
   'task.setup_skipped': ['cli/project', 'setup .* does not run'],
   'task.may_suspend': ['packages/awake', 'may suspend during'],
   'task.retry_differs': ['e2e/keepers', 'does not wait for the tasks in --after'],
+  'task.code_changed': ['e2e/runs', 'the code has changed since task'],
+  'task.other_image': ['e2e/containers', 'sends yours'],
   'task.volumes_deleted': ['cli/notices', 'volumes last through'],
   'container.link': ['exec/containers/image-defaults', 'cannot follow the link'],
   'container.user': ['exec/containers/image-defaults', 'not as the image'],

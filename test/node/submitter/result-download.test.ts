@@ -11,6 +11,7 @@ function ended(tries: (DownloadState | CodedError)[], cause: 'exited' | 'cancell
   let record = {
     folder: { path: '/project', deletes: false },
     work: { command: {} },
+    demand: {},
     outcome: { cause, quiet: true, outputBytes: 0, files: { files: 1, bytes, deleted: 0 } },
   } as TaskRecord
   const timers: (() => void)[] = []

@@ -19,7 +19,7 @@ export interface ServerCopyFacts {
  * `upload`: the path gets the user's version. `stay`: it stays as the server has left it. Where both have changed it, `move_aside`
  * renames the server's version first, and `refuse` leaves the user's at home.
  */
-export type ServerPathDecision = 'upload' | 'stay' | 'move_aside' | 'refuse'
+type ServerPathDecision = 'upload' | 'stay' | 'move_aside' | 'refuse'
 
 /** @param wanted in walk order. @returns a decision for each entry. */
 export function planServerUpdate(wanted: readonly Entry[], facts: ServerCopyFacts): ServerPathDecision[] {

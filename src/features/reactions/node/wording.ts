@@ -17,7 +17,7 @@ function sentenceOf(event: RuleEvent): string {
   if (type === 'task:ended')
     return `${taskSentence({ ...event, type: ENDS_AT_WORKER[String(detail['runState'])] ?? 'task:failed', node: undefined })}, here for ${node}`
   if (SERVER_EVENTS.includes(type))
-    return `The server "${detail['name']}" on ${node} ${detail['fault'] ?? 'runs again'}`
+    return `The server "${detail['name']}" on ${node} ${type === 'task:server_up' ? 'runs again' : (detail['fault'] ?? 'is down')}`
   if (type === 'member:dead') return `${node} does not answer any more`
   if (type === 'member:left') return `The node of ${node} was stopped`
   if (type === 'member:alive') return `${node} is back`

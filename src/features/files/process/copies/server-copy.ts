@@ -113,7 +113,11 @@ export async function updateServerCopy(
     files: all.files.filter((one) => isUploaded(one.entry) && (!one.entry.isOptional || one.present)),
   }
   const stillRefused = state.refused.filter((path) => staying.has(path))
-  const notices = notice('files.database_stays', { paths: decided('refuse') })
+  const notices = notice('files.not_uploaded', {
+    cause: ', because the server keeps its own database',
+    paths: decided('refuse'),
+    advice: '`populi cp` replaces it on purpose',
+  })
   const moved: string[] = []
   const moveAway = (path: string): void => {
     let count = 1

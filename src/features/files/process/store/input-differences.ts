@@ -23,12 +23,12 @@ type Difference = FilesOpResult<'compareInputs'>['files'][number]
 
 const ENV_FILE = /^\.env(\.|$)|\.env$/
 
-export interface Inputs {
+interface Inputs {
   readonly folder: string
   readonly entries: readonly Entry[]
 }
 
-export interface ChangedInput {
+interface ChangedInput {
   readonly path: string
   readonly before: Entry | undefined
   readonly after: Entry | undefined

@@ -157,7 +157,7 @@ export class Snapshots {
       Entry[],
     ]
     const changed = listChangedInputs(this.store, { ...before, entries: one }, { ...now, entries: other })
-    return notice('files.code_changed', { task, paths: changed.map(({ path }) => path) })
+    return notice('task.code_changed', { task, paths: changed.map(({ path }) => path) })
   }
 
   /** @returns whether no earlier scan of the folder has left a path out. A repository is news only once on a machine. */
