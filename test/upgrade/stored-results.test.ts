@@ -1,5 +1,5 @@
 /** What a data folder has since version 0.4: the content store, the result log, and the state of a guardian that outlives its node. */
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { freePorts } from '../../bootstrap/bench/contestant.ts'
@@ -46,6 +46,9 @@ describe.each(SINCE_0_4)('2 real nodes of version $version, killed and upgraded'
       await submit(keeper, `--name next-${keeper} --after ${first}`, 'cat config made >result')
       await vi.waitUntil(async () => (await laptop.cli(['logs', first])) === 'one\n', PATIENT)
     }
+    const serve = 'echo row >> rows; xargs < rows; exec sleep 3000'
+    const server = await submit('server', '--name server --restart always', serve)
+    await vi.waitUntil(async () => (await laptop.cli(['logs', server])) === 'row\n', PATIENT)
     const script = `${gate('unseen')}; echo last words; touch ${pathOf('ended')}; exit 3`
     await untilTask(desk, await desk.submit(['--name', 'unseen', '--on', 'desk'], script), {
       state: 'running',
@@ -72,8 +75,12 @@ describe.each(SINCE_0_4)('2 real nodes of version $version, killed and upgraded'
   it('a downloaded result has its maker, and the missing list of inputs is named', async () => {
     expect(await laptop.cli(['task', '--made', pathOf('logged', 'result')])).toMatch(/^name +logged$/m)
     const difference = await laptop.cli(['diff', 'logged', 'running-here'])
-    expect(difference).toMatch(/^# command: sh -c 'cp config result' -> /m)
-    expect(difference).toContain('inputs')
+    expect(difference.split('\n')).toEqual([
+      expect.stringContaining("# command: sh -c 'cp config result' -> "),
+      `# folder: ${pathOf('logged')} -> ${pathOf('here')}`,
+      expect.stringContaining('# this machine has no record of the files'),
+      '',
+    ])
     expect(await laptop.call(['retry', '--same-code', 'logged'])).toMatchObject({ code: 3, out: '' })
   })
 
@@ -81,6 +88,22 @@ describe.each(SINCE_0_4)('2 real nodes of version $version, killed and upgraded'
     rmSync(pathOf('logged', 'result'))
     await laptop.cli(['files', 'logged', '--to', pathOf('restored')])
     expect(read('restored', 'result')).toBe('submitted\n')
+  })
+
+  it('a server moves its data with cancel and retry, and then keeps it through a restart', async () => {
+    const printed = (rows: string) => expect.poll(() => laptop.cli(['logs', 'server']), PATIENT).toBe(rows)
+    expect(await laptop.call(['restart', 'server'])).toMatchObject({ code: 4, out: '' })
+    writeFileSync(pathOf('server', 'rows'), 'stale')
+    await laptop.cli(['cancel', 'server'])
+    const refused = await laptop.call(['retry', 'server'])
+    expect([refused.code, refused.out]).toEqual([4, ''])
+    const [, conflict = ''] = /was saved as (\S+)/.exec(refused.err) ?? []
+    renameSync(pathOf('server', conflict), pathOf('server', 'rows'))
+
+    await laptop.cli(['retry', 'server'])
+    await printed('row row\n')
+    await laptop.cli(['restart', 'server'])
+    await printed('row row row\n')
   })
 
   it('a result that waited at the keeper is downloaded', async () => {

@@ -17,7 +17,7 @@ import type { RunDifference } from '../spec.ts'
 type Facts = Readonly<Record<string, string | undefined>>
 
 /** These fields have lines of their own, or say nothing about what a task computes. */
-const UNCOMPARED = /^(argv|env|secrets|secretValues|array\.lines|name|keeper|on)$/
+const UNCOMPARED = /^(argv|env|folder|secrets|secretValues|array\.lines|name|keeper|on)$/
 
 export class PastRuns {
   private readonly host: Host
@@ -108,7 +108,10 @@ export class PastRuns {
   /** Without a request, as for a task of version 0.4, only the view is known. */
   private listFacts(view: TaskDetailView, request: RunRequest | undefined): Facts {
     const options = this.host.taskOptions.flatMap((option) => {
-      const value = UNCOMPARED.test(option.field) ? undefined : readOptionField(request ?? view, option)
+      // A view has the policy that the node has chosen, and not what was typed.
+      const isLeftOut =
+        UNCOMPARED.test(option.field) || (request === undefined && option.field === 'fallback')
+      const value = isLeftOut ? undefined : readOptionField(request ?? view, option)
       const text =
         typeof value === 'number' && option.field.endsWith('Ms') && !option.field.endsWith('UnixMs')
           ? formatDuration(value)
@@ -133,7 +136,7 @@ export class PastRuns {
         Object.keys(request?.secrets ?? {})
           .sort()
           .join(', ') || undefined,
-      folder: request?.folder?.path,
+      folder: (request ?? view).folder?.path,
       ...listGitFacts(view.folder?.git),
       machine: view.node,
       GPU: view.gpus?.join(', '),
