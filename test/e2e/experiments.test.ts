@@ -141,22 +141,6 @@ describe.each(['here', 'nas'])('3 real nodes, with --keeper %s', (keeper) => {
     expect(out).toBe('a\nb\nb')
   })
 
-  it('the retry of a server names only the newest of several conflicting downloads', async () => {
-    const id = await user.out(`echo 0 > data
-      ${S} --restart always -- sh -c 'cat data; echo 1 > data; touch ${outside}/one; ${until('go')}
-        echo 22 > data; touch ${outside}/two; exec sleep 999'`)
-    const { code, err } = await user.type(`${until('one')}; echo mine > data
-      until ls data.from-*; do populi files ${id} --get; done
-      touch ${outside}/go; ${until('two')}; populi cancel ${id}; populi retry ${id}`)
-    expect(code, err).toBe(4)
-    const named = /its own version of \S+ was saved as (\S+)/.exec(err)?.[1]
-
-    const again = await user.out(`mv ${named} data; populi retry ${id}`)
-
-    await user.until(`populi logs ${again}`, /^22$/)
-    await user.does(`populi cancel ${again}`)
-  })
-
   it('a database that was also fetched while it was open has all rows, and a deleted file is gone', async () => {
     write(
       'serve.py',

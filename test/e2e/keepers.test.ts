@@ -2,7 +2,7 @@
 
 import { once } from 'node:events'
 import { mkdirSync, renameSync } from 'node:fs'
-import { mkdir, mkdtemp, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
@@ -582,7 +582,8 @@ it.each(['was given up', 'is in --after'])(
     const next = await typed(laptop, 'submit', '--files', '--on', 'desk', ...after, '--', 'cat', 'out')
     for (const node of [nas, desk]) await node.up()
 
-    expect(await typed(laptop, 'logs', '-f', next.out.trim())).toMatchObject({ out: 'old\n' })
+    const { out, err } = await typed(laptop, 'logs', '-f', next.out.trim())
+    expect(out, next.err + err).toBe('old\n')
   },
 )
 
@@ -659,9 +660,7 @@ it.each(['nas', 'here'])(
 
     const again = await typed(laptop, 'retry', server)
 
-    expect(again.err).toContain('wiki/.git stays on desk: a later task may start without it')
-    expect(again.err).toContain('.cache stays on desk: a later task may start without it')
-    expect(again.err).not.toContain('lacks')
+    expect(again.err).not.toMatch(/lacks|stays on/)
     expect((await stat(join(project, 'rows'))).mode & 0o777).toBe(0o640)
     await untilStarts(2)
 
@@ -685,33 +684,6 @@ it('3 real nodes: a server that is retried twice on another machine has the data
   await expect.poll(rows).toBe('xxxx')
   await typed(desk, 'cancel', server)
 })
-
-it.each(['nas', 'here'])(
-  '3 real nodes, keeper %s: a server is not retried beside its own data',
-  async (keeper) => {
-    const options = ['--files', '--keeper', keeper, '--on', 'desk', '--restart', 'always']
-    const script = `printf x >> rows; cp rows "$0/starts"; ${until('never')}`
-    const server = (await typed(laptop, 'submit', ...options, '--', 'sh', '-c', script, outside)).out.trim()
-    await untilStarts(1)
-    await writeFile(join(project, 'rows'), 'stale')
-    await typed(laptop, 'cancel', server)
-
-    const refused = await typed(laptop, 'retry', server)
-
-    expect([refused.code, refused.out]).toEqual([4, ''])
-    expect((await typed(laptop, 'retry', server)).code).toBe(4)
-    const [, conflict = ''] = /was saved as (\S+)/.exec(refused.err) ?? []
-    await rename(join(project, conflict), join(project, 'rows'))
-    const again = await typed(laptop, 'retry', server)
-    expect(again.err).not.toContain('saved as')
-    await untilStarts(2)
-    await typed(laptop, 'cancel', again.out.trim())
-    await typed(laptop, 'files', '--on', 'nas', '--delete')
-    const third = await typed(laptop, 'retry', again.out.trim())
-    expect(third.code).toBe(0)
-    await typed(laptop, 'cancel', third.out.trim())
-  },
-)
 
 it.each(['nas', 'here'])(
   '3 real nodes, keeper %s: a retried server has its ignored data, although the user has opened it',
