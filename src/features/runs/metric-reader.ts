@@ -10,9 +10,11 @@ const AXES = ['step', 'global_step', 'steps', 'iteration', 'iter', 'epoch']
 const NOT_FINITE = '(?:nan|inf|infinity)'
 const NUMBER = String.raw`[-+]?(?:${NOT_FINITE}\b|(?:(?:[1-9]\d{0,2}(?:,\d{3})+(?!\d)|\d+)\.?\d*|\.\d+)(?:e[-+]?\d+)?)`
 const NOT_FINITE_CELL = new RegExp(`^[-+]?${NOT_FINITE}$`, 'i')
+const LOSS = String.raw`[\w/-]{0,30}loss[\w/-]{0,30}`
+const ACCURACY = String.raw`(?:\w{1,30}[_/-])?acc(?:uracy)?`
 /** Matches a metric in a line of output, such as `loss=0.31`, `'eval_loss': 0.31`, `val loss 0.31` or `Epoch [3/10]`. */
 const PRINTED = new RegExp(
-  String.raw`(?<![\w/-])((?:(?:train|training|val|valid|validation|eval|test) )?[\w/-]{0,30}loss[\w/-]{0,30}|${AXES.join('|')})['"]?(?: ?[:=] *| +)['"[]?(${NUMBER})`,
+  String.raw`(?<![\w/-])((?:(?:train|training|val|valid|validation|eval|test) )?(?:${LOSS}|${ACCURACY})|${AXES.join('|')})['"]?(?: ?[:=] *| +)['"[]?(${NUMBER})`,
   'gi',
 )
 
@@ -73,7 +75,7 @@ export class TrainingMetricParser {
 }
 
 const printedRow = (line: string): Row =>
-  /loss/i.test(line)
+  /loss|acc/i.test(line)
     ? [...line.matchAll(PRINTED)].map(([, name = '', value = '']) => [
         name,
         Number(value.replaceAll(',', '')),

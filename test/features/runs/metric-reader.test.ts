@@ -37,6 +37,10 @@ test.each([
     '3/3 - 1s - loss: 0.6 - val_loss: 0.7\r\n3/3 - 1s - loss: 0.4 - val_loss: 0.5\r\n',
     'loss by sample: 1,0.6 2,0.4; val_loss by sample: 1,0.7 2,0.5',
   ],
+  [
+    'epoch 1 val_acc=0.5 accepted 7\nepoch 2 val_acc=0.75 accepted 9\ntest accuracy: 70.5%\ntest accuracy: 71%',
+    'val_acc by epoch: 1,0.5 2,0.75; test accuracy by sample: 1,70.5 2,71',
+  ],
   ['step 500/10,000 | loss 1,500.5\nstep 1,000/10,000 | loss 750,', 'loss by step: 500,1500.5 1000,750'],
   ['loss info follows\nloss information: none', ''],
   ['the loss is fine\nfinal loss 0.3\nwrote 3 files\nwrote 4 files', ''],
