@@ -75,6 +75,9 @@ it.each(['here', 'nas'])(
       `id=$(populi retry --same-code ${best}); populi wait -q $id; populi files $id --to ../again >&2; cat ../again/out/*`,
     )
     expect(again.out).toBe(await user.out('cat out/best'))
+    expect((await user.does(`populi wait $(populi retry --same-code ${best})`)).err).not.toContain(
+      'only once',
+    )
     const plain = await user.does(`populi wait -q $(populi retry ${best})`)
     expect(plain.err).toContain(`the code has changed since task ${best}: train.sh`)
   },

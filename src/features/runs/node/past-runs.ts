@@ -108,10 +108,9 @@ export class PastRuns {
   /** Without a request, as for a task of version 0.4, only the view is known. */
   private listFacts(view: TaskDetailView, request: RunRequest | undefined): Facts {
     const options = this.host.taskOptions.flatMap((option) => {
-      // A view has the policy that the node has chosen, and not what was typed.
-      const isLeftOut =
-        UNCOMPARED.test(option.field) || (request === undefined && option.field === 'fallback')
-      const value = isLeftOut ? undefined : readOptionField(request ?? view, option)
+      const value = UNCOMPARED.test(option.field) ? undefined : readOptionField(request ?? view, option)
+      // In these fields, a view has the state of the task instead of what was typed.
+      if (request === undefined && ['fallback', 'array'].includes(option.field)) return []
       const text =
         typeof value === 'number' && option.field.endsWith('Ms') && !option.field.endsWith('UnixMs')
           ? formatDuration(value)

@@ -326,7 +326,10 @@ export class Downloads {
         : this.place(target, { ...result, growsInPlace }, staging, { ...came, entries, deleted }, base)
       for (const { as } of placed.beside) store.made.add(result.task, `${folder}/${as}`)
       const removed = result.deletes && files.length > 0 && { removed: files }
-      const receipt = { ...placed, ...removed, beside: [...damaged, ...placed.beside] }
+      const { deduplicated, ...others } = placed
+      // A repeat is meant to make the same files again.
+      const isRepeat = deduplicated !== undefined && store.submissions.find(String(result.task))?.isRepeat
+      const receipt = { ...(isRepeat ? others : placed), ...removed, beside: [...damaged, ...placed.beside] }
       // A logged result is never placed again, so the log must not reach the disk before the files do.
       await store.barrier.sync()
       const state = isKept ? 'pending' : staging.id.startsWith(FROM_KEEPER) ? 'relayed' : 'placed'

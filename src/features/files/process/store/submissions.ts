@@ -13,7 +13,7 @@ const DIFFERENCE_SHARE_MAX = 0.2
 
 const bodySchema = z.object({
   about: treeMetadataSchema,
-  ...submissionOrderSchema.pick({ after: true, also: true }).shape,
+  ...submissionOrderSchema.pick({ after: true, also: true, isRepeat: true }).shape,
   /** The manifest, or its difference from that of the row `base`. */
   list: bytesSchema,
 })
@@ -57,8 +57,14 @@ export class SubmissionLog {
     const difference = last && encodeDelta(manifest, this.basisOf(last.base).checksums)
     const isSmall = difference !== undefined && difference.length <= DIFFERENCE_SHARE_MAX * manifest.length
     const { keep, git, topMode } = about ?? {}
-    const { after = [], also = [] } = snapshot ?? {}
-    const body = encode({ about: { keep, git, topMode }, after, also, list: isSmall ? difference : manifest })
+    const { after = [], also = [], isRepeat } = snapshot ?? {}
+    const body = encode({
+      about: { keep, git, topMode },
+      after,
+      also,
+      isRepeat,
+      list: isSmall ? difference : manifest,
+    })
     const values = [Number(task), Number(task) + members, folder, Date.now(), (isSmall && last?.base) || null]
     database.query('INSERT OR IGNORE INTO submissions VALUES (?, ?, ?, ?, ?, ?, ?)', ...values, request, body)
   }
