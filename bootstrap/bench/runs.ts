@@ -29,6 +29,8 @@ export async function reportRuns(bench: Bench): Promise<Report> {
   writeSmallFiles(project, scaled(PROJECT_FILES))
   const keeper = options.nodes > 2 ? 'n3' : 'here'
   const populi = (line: string): Promise<string> => node.cli(line.split(' '), '', project)
+  // This waits until the restarted node has found the other one.
+  await populi(`run --on n${options.nodes} -- true`)
 
   const stores = ['n1', 'n3'].map((name) => join(folder, name))
   const before = stores.map((store) => diskMiB(store, '**'))

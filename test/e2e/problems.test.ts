@@ -67,7 +67,7 @@ it('a run that a drain has ended is not shown as running', async () => {
 
 it('submit says that it passes no input, and that a task will never start', async () => {
   const answer = await typed('submit --on desk -- false', { input: 'print(1)\n' })
-  expect(answer).toContain('does not get the standard input')
+  expect(answer).toContain('gets no standard input')
   const id = /^\d+$/m.exec(answer)?.[0]
   await typed(`wait ${id}`)
   expect(await typed(`submit --after afterok:${id} -- true`)).toContain(
