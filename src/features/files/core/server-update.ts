@@ -5,7 +5,7 @@ import { type Entry, isFile, isOptional, parentOf } from './entry.ts'
 import { findDatabaseOfJournal } from './file-types.ts'
 
 export interface ServerCopyFacts {
-  /** What the last upload had at a path. */
+  /** The entry of a path in the last upload. */
   uploaded(path: string): Entry | undefined
   found(path: string): Entry | undefined
   /** Whether the server has made, changed or deleted the path. A database counts as changed if its journal is. */

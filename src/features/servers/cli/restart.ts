@@ -21,7 +21,7 @@ export function addRestart(cli: Cli, program: Command): void {
     group: 'tasks',
     summary: 'start a server again with the code as it is now',
     description:
-      'For a task with `--restart always`. It stops once the new code is stored, and starts as a new task, whose id is printed. What it has written, volumes included, stays on its machine.',
+      'For a task with `--restart always`. It stops once the new code is stored, and starts as a new task, whose id is printed. Its data, volumes included, stays on its machine.',
     examples: ['populi restart web'],
     run: async (options, [name = '']) => {
       const old = await cli.client.task(await cli.task(name))

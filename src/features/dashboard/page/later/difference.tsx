@@ -1,4 +1,4 @@
-/** What was different between two tasks, as `populi diff` prints it. */
+/** The difference between two tasks, as `populi diff` prints it. */
 
 import type { VNode } from 'preact'
 import { usePolledCall } from '../live.ts'
