@@ -18,10 +18,10 @@ import { findRestriction, planScope, type ServiceUnit } from './service-unit.ts'
 const PROGRAM = fileURLToPath(new URL(`./guardian-main${import.meta.url.slice(-3)}`, import.meta.url))
 
 /**
- * Output passes through the guardian as short-lived buffers. With V8's default young generation (16 MiB and more) they
- * pile up before they are collected: a command that prints 1 GiB takes 175 MiB instead of 110.
+ * Input and output pass through the guardian as short-lived buffers, which pile up in V8's default young generation (16 MiB and more).
+ * V8 derives its limit for old buffers from the size of the heap. Ours is tiny, so full collections would take 40 % of the time of a copy.
  */
-const FLAGS = [...NODE_FLAGS, '--max-semi-space-size=1']
+const FLAGS = [...NODE_FLAGS, '--max-semi-space-size=4', '--initial-old-space-size=64']
 
 /** A guardian that misses this many pings (10 s) counts as lost, because a hung guardian cannot enforce deadlines. */
 const SILENT_PINGS_MAX = 20

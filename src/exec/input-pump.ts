@@ -1,4 +1,5 @@
 /** Writes a command's stdin and reports how much of it the command has read. Bytes still in the pipe at exit count as unread, so the sender keeps them. */
+import { LIMITS } from '../base/index.ts'
 import type { CommandInput } from './command-starter.ts'
 
 /** Upper bound of the backoff for polling a non-empty pipe. After that, the guardian's regular poll takes over. */
@@ -55,9 +56,14 @@ export class InputPump {
       this.writtenBytes += piece.length
       this.waiting.shift()
       this.writeNext()
-      // Skip the prompt progress report for keystrokes: nothing waits for it, and it would delay the echo.
-      if (!this.input.isTyped) this.pollSoon(1)
+      if (this.isReportAwaited) this.pollSoon(1)
     })
+  }
+
+  /** The sender waits for a report of the first bytes, and when a full piece is unread. The regular poll reports the rest. */
+  private get isReportAwaited(): boolean {
+    const isPeekedAt = this.toldBytes < 2 * LIMITS.inputPeekBytesMax && !this.input.isTyped
+    return isPeekedAt || this.writtenBytes - this.toldBytes >= LIMITS.inputPieceBytesMax
   }
 
   /** Polls with exponential backoff, because most commands read at once and the sender may be waiting to send the next chunk. */

@@ -527,8 +527,9 @@ export class Submission {
   private passOn({ stream, chunk }: TaskOutputChunk, acknowledge: () => void): void {
     const read = chunk.length === 0 ? this.reader.settled : this.reader.say({ type: 'output', stream, chunk })
     // The log gets nothing of a connection, which is encrypted and may carry a whole backup.
-    const isLogged = stream === 'stderr' || commandOf(this.task.record.work)?.connection !== true
-    this.output.take({ stream, chunk: isLogged ? chunk : new Uint8Array() }, read, acknowledge)
+    if (stream === 'stdout' && commandOf(this.task.record.work)?.connection)
+      this.output.takeUnlogged(chunk.length, read, acknowledge)
+    else this.output.take({ stream, chunk }, read, acknowledge)
   }
 
   private takeLate({ of, message }: Extract<OrderedEffect, { type: 'late-output' }>): void {

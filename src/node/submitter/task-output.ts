@@ -3,11 +3,15 @@
  * survives a crash of this node and a slow reader applies backpressure. Output that the disk cannot take is acknowledged too and logged
  * as a gap, so that neither the command nor its result waits for free space. Other readers follow the log and delay nothing.
  */
+import { LIMITS } from '../../base/index.ts'
 import type { OutputLog, OutputLogs, OutputPiece } from '../../task/index.ts'
 
 /** Marks a gap in a stream, so that the text before and after it is not mistaken for one line. */
 export const encodeOutputGapNotice = (bytes: number): Uint8Array =>
   new TextEncoder().encode(`\n[populi: ${bytes} bytes of output are missing here]\n`)
+
+/** Unlogged output is acknowledged after this many bytes or chunks, which is well before the worker has to wait. */
+const ACKNOWLEDGE_EVERY = { bytes: LIMITS.outputWindowBytesMin / 4, chunks: 32 }
 
 export type TaskOutputChunk = Pick<OutputPiece, 'stream' | 'chunk'>
 
@@ -24,6 +28,7 @@ export class TaskOutput {
   private log: Promise<OutputLog> | undefined
   private keptSoFar: Promise<void> | undefined
   private acknowledgedSoFar: Promise<void> = Promise.resolve()
+  private unacknowledged = { bytes: 0, chunks: 0 }
 
   constructor(init: TaskOutputInit) {
     this.init = init
@@ -57,6 +62,14 @@ export class TaskOutput {
     this.acknowledgedSoFar = Promise.all([this.acknowledgedSoFar, kept, read]).then(acknowledge)
     // A rejection means that the log was removed, so no worker is waiting for the acknowledgement.
     this.acknowledgedSoFar.catch(() => undefined)
+  }
+
+  /** Like `take`, for a chunk that only the client gets. A repeated chunk is empty, and shows that an acknowledgement was lost. */
+  takeUnlogged(length: number, read: Promise<void>, acknowledge: () => void): void {
+    const [bytes, chunks] = [this.unacknowledged.bytes + length, this.unacknowledged.chunks + 1]
+    const isDue = length === 0 || bytes >= ACKNOWLEDGE_EVERY.bytes || chunks >= ACKNOWLEDGE_EVERY.chunks
+    this.unacknowledged = isDue ? { bytes: 0, chunks: 0 } : { bytes, chunks }
+    if (isDue) this.take({ stream: 'stdout', chunk: new Uint8Array() }, read, acknowledge)
   }
 
   /** Records a gap of `bytes` lost bytes before the next output. */

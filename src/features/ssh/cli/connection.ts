@@ -1,6 +1,7 @@
 /** `populi ssh --stdio`, the `ProxyCommand` of ssh: joins standard input and output to an `sshd` that runs as a task. */
 
-import { CodedError, type TaskId } from '../../../base/index.ts'
+import { setDefaultHighWaterMark } from 'node:stream'
+import { CodedError, KiB, MiB, type TaskId } from '../../../base/index.ts'
 import { type Cli, exitCodeOfTask, locateRunningTask } from '../../../cli/index.ts'
 import { findTaskFailureHint, formatTaskEndClause } from '../../../cli/render/index.ts'
 import type { RunEvent, TaskView } from '../../../node/control/index.ts'
@@ -8,6 +9,12 @@ import { ensureKey, HOST_SUFFIX } from './keys.ts'
 
 const EXIT_NO_SERVER = 90
 const EXIT_OTHER_ACCOUNT = 91
+
+/**
+ * During a copy, ssh writes a packet for each 32 KiB that it sends, and a window update for each 96 KiB that it gets. Each write would
+ * become a message through four processes, so input gathers for a moment after that much has passed. `bufferBytes` is the window of ssh.
+ */
+const COPY = { afterBytes: 16 * KiB, gatherMs: 8, bufferBytes: 2 * MiB }
 
 /**
  * Reads the user and both keys from its first lines of input. `sshd` gives a session new variables and the home folder, so the script
@@ -61,9 +68,16 @@ export async function serveConnection(cli: Cli, user: string, name: string): Pro
     await ensureKey(dataDir, name.toLowerCase() + HOST_SUFFIX),
   ]
   let [isPassing, isRunning, isClosed, errors] = [false, false, false, '']
+  let passedBytes = 0
+  setDefaultHighWaterMark(false, COPY.bufferBytes)
   async function* input(): AsyncGenerator<Uint8Array> {
     yield Buffer.from(`${user}\n${identity.known}\n${host.secret.replaceAll('\n', '\\n')}\n`)
-    yield* io.stdin
+    for await (const piece of io.stdin) {
+      const isCopying = passedBytes + piece.length >= COPY.afterBytes
+      passedBytes = 0
+      yield piece
+      if (isCopying) await io.pause(COPY.gatherMs)
+    }
     isClosed = true
   }
   const left = new AbortController()
@@ -81,6 +95,7 @@ export async function serveConnection(cli: Cli, user: string, name: string): Pro
     if (event.type === 'state' && !isPassing) pass(event.taskId).catch(() => undefined)
     if (event.type === 'result') result = event.task
     if (event.type !== 'output') return
+    passedBytes += event.chunk.length
     if (event.stream === 'stdout') await io.stdout.write(event.chunk).catch(() => undefined)
     else errors = (errors + Buffer.from(event.chunk)).slice(-1000)
   }
