@@ -159,7 +159,7 @@ test('wait --json: one task per line', async () => {
 test('submit: a task that waits for its session is not said to wait for a free node', async () => {
   const control = new FakeControl()
   control.submit = async () => ({ ...QUEUED, needsThisNode: 'waits_here', reason: 'session_busy' })
-  expect((await cli(['submit', 'x'], { control })).err).toContain('starts the work in its turn')
+  expect((await cli(['submit', 'x'], { control })).err).toContain('waits in the queue of this machine')
 })
 
 test('wait warns that a command without a folder has started twice', async () => {

@@ -46,7 +46,7 @@ function needText(task: TaskView, request: RunRequest): string | undefined {
     return `the task runs on this machine, so it stops while the machine is suspended or off${neverRestarts(request.demand?.resources) ? '' : ', and begins again after a restart'}`
   if (needsThisNode === 'waits_here')
     return waits !== undefined || members !== undefined || reason === 'session_busy'
-      ? 'this machine starts the work in its turn, so nothing starts while it is suspended or off'
+      ? 'the work waits in the queue of this machine, so nothing starts while it is suspended or off'
       : `the task waits on this machine for ${request.on ?? 'a free node'}, so it does not start while this machine is suspended or off`
   if (needsThisNode === 'only_voter')
     return `the task needs a lease, and the voters have no majority without this machine: when it sleeps, ${node} has to end the task within ${duration(endsWithinMs)}`

@@ -93,7 +93,7 @@ export class TaskInputs {
     const resumes =
       checkpoint !== undefined && shared === undefined && last?.peer === worker && last.home === undefined
     const beginning = resumes
-      ? `with the files that its last attempt left there; if that had no time to save, it may have got an earlier checkpoint (\`populi logs ${task}\` then says so) and appended rows twice`
+      ? 'with the files that its last attempt left there'
       : checkpoint
         ? 'with its checkpoints, and without the other files of its last attempt'
         : 'without the files of its last attempt'
