@@ -40,6 +40,7 @@ export {
   toCodedError,
 } from './errors.ts'
 export { EVENT_KINDS, EVENT_TYPES, type EventKind, type EventKindOf, type EventType } from './event-types.ts'
+export { EXIT_SIGNAL_BASE, hasExitedItself } from './exit-status.ts'
 export { featureNameForOption, PROTOCOL_FEATURES, type ProtocolFeature } from './features.ts'
 export { describeFileError } from './file-error.ts'
 export { hasReverseProxyHeaders, isLocalHost } from './forwarded.ts'

@@ -1,12 +1,11 @@
 /** Translates the end of a task into an exit code for the shell. */
 import { constants } from 'node:os'
-import { CodedError, isErrorCode } from '../base/index.ts'
+import { CodedError, EXIT_SIGNAL_BASE, isErrorCode } from '../base/index.ts'
 import type { TaskView } from '../node/control/index.ts'
 
 export const EXIT_FAILED = 1
 /** The exit code of timeout(1) after a timeout. */
 const EXIT_TIMED_OUT = 124
-const EXIT_SIGNAL_BASE = 128
 
 /** The exit code that a shell reports for a program that this signal ended. */
 export function exitCodeOfSignal(signal: string): number {

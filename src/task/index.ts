@@ -99,6 +99,7 @@ export {
 export {
   addInterruptedMember,
   addMemberDownload,
+  buildDownloadState,
   findInterruptedFiles,
   mergeDownloadStates,
 } from './task-folder.ts'

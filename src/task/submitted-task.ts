@@ -43,7 +43,7 @@ import type { TaskMessage, TaskMessageOf } from './messages.ts'
 import { NewestAttempt, needsNewPlacement, type SubmitterNodeInfo } from './newest-attempt.ts'
 import type { SubmitterEffect, SubmitterEvent, TaskTime, WorkerResourceShortage } from './submitter-events.ts'
 import { isArrayRunning, onArrayEvent } from './task-array.ts'
-import { updateTaskFolderState } from './task-folder.ts'
+import { buildDownloadState, updateTaskFolderState } from './task-folder.ts'
 import { beginGroupRound, hasActiveGroupRound, onGroupRoundEvent } from './task-group.ts'
 import { hasEndlessAttempts, type TaskRecord } from './task-record.ts'
 import { TaskRecorder } from './task-recorder.ts'
@@ -209,9 +209,7 @@ export class SubmittedTask {
 
   /** The successor of a server's machine would start from the submitted folder, and its results would replace newer downloads. */
   private onServerDataLost(nodeId: string): void {
-    updateTaskFolderState(this.recorder, {
-      home: { state: 'home', files: 0, bytes: 0, names: [], beside: [], stayed: [] },
-    })
+    updateTaskFolderState(this.recorder, { home: buildDownloadState({ state: 'home' }) })
     const error = `${nodeId} was replaced, and the new machine lacks the server's data; \`populi retry ${this.record.taskId}\` starts it with the data that is in your folder`
     this.recorder.finish('failed', { reason: 'worker_lost', error })
   }

@@ -1,5 +1,5 @@
 /** Updates the folder state in a task's record. */
-import { abridgeReceipt, combineReceipts, type NodeId } from '../base/index.ts'
+import { abridgeReceipt, combineReceipts, EMPTY_RECEIPT, type NodeId } from '../base/index.ts'
 import { type DownloadState, isFinal, type TaskRecord } from './task-record.ts'
 import type { TaskRecorder } from './task-recorder.ts'
 
@@ -11,6 +11,13 @@ export function updateTaskFolderState(recorder: TaskRecorder, change: Partial<Fo
   recorder.update({ folder: { ...folder, ...change } })
   recorder.mustWrite()
 }
+
+export const buildDownloadState = (
+  known: Partial<DownloadState> & Pick<DownloadState, 'state'>,
+): DownloadState => ({
+  ...EMPTY_RECEIPT,
+  ...known,
+})
 
 /** Combines the download states of two group ranks or array members. */
 export function mergeDownloadStates(one: DownloadState, other: DownloadState): DownloadState {

@@ -9,7 +9,7 @@ import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest'
 import type { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
 import { processesOf, untilConnected } from './support/conditions.ts'
-import { TestMesh, typedIn } from './support/mesh.ts'
+import { closeLid, TestMesh, typedIn } from './support/mesh.ts'
 
 /** Works until the file `$0` exists. */
 const TRAIN = `echo m > model.pt; echo 1,0.5 > "$POPULI_ARTIFACTS/loss.csv"; echo begun
@@ -51,12 +51,6 @@ async function train(name: string, exitCode = 0, from = laptop): Promise<string>
   ).out.trim()
   await expect.poll(() => from.cli(['logs', id])).toContain('begun')
   return id
-}
-
-function sleeps(node: DemoNode): () => void {
-  node.signal('SIGSTOP')
-  onTestFinished(() => node.signal('SIGCONT'))
-  return () => node.signal('SIGCONT')
 }
 
 it('3 real nodes: each command about a task works on a machine that has neither submitted nor run it', async () => {
@@ -120,7 +114,7 @@ it('3 real nodes: the worker answers while the submitter sleeps, and a reader go
   })
   const readerEnd = once(reader, 'close')
   await expect.poll(() => read).toBe('begun\n')
-  const wake = sleeps(laptop)
+  const wake = closeLid(laptop)
 
   const list = await json(nas, 'tasks', '--mesh', '--state', 'running')
   expect(list).toMatchObject({ tasks: [{ taskId: id, source: 'worker', submitter: 'laptop' }] })

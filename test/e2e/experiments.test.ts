@@ -2,10 +2,10 @@
 import { existsSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { NIGHTLY, nightlyIf } from '../nightly.ts'
 import { untilAllSee, untilConnected, untilTask } from './support/conditions.ts'
-import { TestMesh } from './support/mesh.ts'
+import { closeLid, TestMesh } from './support/mesh.ts'
 import { UserShell } from './support/user-shell.ts'
 
 const tool = (path: string) => fileURLToPath(new URL(`../../node_modules/.cache/${path}`, import.meta.url))
@@ -34,13 +34,6 @@ const until = (file: string) => `until [ -e ${outside}/${file} ]; do sleep 0.1; 
 /** Each member goes on when so many have begun. */
 const meet = (count: number) =>
   `touch ${outside}/$POPULI_ARRAY_INDEX; until [ $(ls ${outside} | wc -l) -ge ${count} ]; do sleep 0.1; done`
-
-function closeLid(): () => void {
-  const open = () => mesh.get('laptop').signal('SIGCONT')
-  mesh.get('laptop').signal('SIGSTOP')
-  onTestFinished(open)
-  return open
-}
 
 describe.each(['here', 'nas'])('3 real nodes, with --keeper %s', (keeper) => {
   const S = `populi submit --files --on attic --keeper ${keeper}`
@@ -383,7 +376,7 @@ for seed in 1, 2, 3:
         git checkout -q $branch; ${S} --after $(${S} --after $busy --array 1-3 -- ${TORCH} train.py) -- ${TORCH} evaluate.py
       done`)
     await user.until('populi tasks | grep -c "handed over"', /^0$/)
-    const openLid = closeLid()
+    const openLid = closeLid(mesh.get('laptop'))
     writeFileSync(join(outside, 'go'), '')
     await mesh.get('nas').cli(['wait', ...ids.split('\n')])
     openLid()
@@ -404,7 +397,7 @@ for seed in 1, 2, 3:
     // Both have new ports, and find each other only through the laptop.
     await untilConnected(mesh.nodes)
     await untilTask(mesh.get('laptop'), `${Number(id) + 1}`, { state: 'running' })
-    const openLid = closeLid()
+    const openLid = closeLid(mesh.get('laptop'))
     writeFileSync(join(outside, 'go'), '')
     await mesh.get('nas').cli(['wait', id])
     openLid()

@@ -12,7 +12,7 @@ import { controlClient } from '../../bootstrap/testbeds/control-client.ts'
 import type { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
 import { NIGHTLY } from '../nightly.ts'
 import { untilAllSee, untilConnected, untilTask } from './support/conditions.ts'
-import { TestMesh, typedIn } from './support/mesh.ts'
+import { closeLid, TestMesh, typedIn } from './support/mesh.ts'
 
 let mesh: TestMesh
 let laptop: DemoNode
@@ -59,18 +59,12 @@ async function submit(options: readonly string[], script: string): Promise<strin
   return taskId
 }
 
-function sleeps(node: DemoNode): () => void {
-  node.signal('SIGSTOP')
-  onTestFinished(() => node.signal('SIGCONT'))
-  return () => node.signal('SIGCONT')
-}
-
 /** Submits a task that makes a file and ends before the lid is opened. */
 async function endWhileLaptopSleeps(options: string[], beforeOpening?: () => void): Promise<string> {
   const script = `${until('go')}; mkdir -p out; touch out/model "$0/ended"`
   const id = (await typed(laptop, 'submit', ...options, '--', 'sh', '-c', script, outside)).out.trim()
   await untilTask(laptop, id, { state: 'running' })
-  const openLid = sleeps(laptop)
+  const openLid = closeLid(laptop)
   await writeFile(join(outside, 'go'), '')
   await expect.poll(() => readdir(outside)).toContain('ended')
   await expect.poll(() => controlClient(desk.dataDir).status()).toMatchObject({ runningHere: 0 })
@@ -103,7 +97,7 @@ it('3 real nodes: a pipeline with files ends while the laptop sleeps, and its re
     ['--files', '--name', 'report', '--after', 'sweep:any'],
     'echo report >> "$0/starts"; { cat title; cat runs/* | wc -l; } > report',
   )
-  const wake = sleeps(laptop)
+  const wake = closeLid(laptop)
   await writeFile(join(outside, 'night'), '')
 
   await expect.poll(async () => (await typed(desk, 'logs', 'sweep[7]')).out).toBe('member 7\n')
@@ -281,7 +275,7 @@ it('3 real nodes: a conflict is reported by the step that has made the file, alt
   await writeFile(join(project, 'm.txt'), 'base\n')
   const first = await submit(['--files'], `${until('go')}; echo x > pre.txt`)
   const second = await submit(['--files', '--after', first], 'echo result > m.txt')
-  const wake = sleeps(laptop)
+  const wake = closeLid(laptop)
   await writeFile(join(project, 'm.txt'), 'edited\n')
   await writeFile(join(outside, 'go'), '')
   expect((await typed(desk, 'wait', second)).out).toContain('reached the keeper for laptop: m.txt')
@@ -310,7 +304,7 @@ it(
   async () => {
     await writeFile(join(project, 'model'), 'old\n')
     const training = await submit(['--files'], `${until('go')}; echo new > model`)
-    const openLid = sleeps(laptop)
+    const openLid = closeLid(laptop)
     await writeFile(join(outside, 'go'), '')
     await nas.cli(['wait', training])
     // A frozen keeper still has its connection, and would be sent both tasks.
@@ -339,7 +333,7 @@ it.each([
   async (_, options) => {
     const first = await submit(['--files'], 'echo old > model')
     await typed(laptop, 'wait', first)
-    const wake = sleeps(nas)
+    const wake = closeLid(nas)
     const step = async (...args: string[]) =>
       (await typed(laptop, 'submit', '--files', '--keeper', 'nas', ...args)).out.trim()
     const second = await step(...options, '--', 'sh', '-c', 'echo new > model')
@@ -354,7 +348,7 @@ it.each([
 
 it('3 real nodes: a step can be added to a pipeline after a reboot away from home', async () => {
   const training = await submit(['--files'], `${until('go')}; echo new > model`)
-  const wakers = [sleeps(nas), sleeps(desk)]
+  const wakers = [closeLid(nas), closeLid(desk)]
   await laptop.end('SIGKILL')
   await laptop.up()
 
@@ -384,7 +378,7 @@ it('3 real nodes: a step can be added to a pipeline after a reboot away from hom
 
 it('3 real nodes: a task that is submitted after a reboot away from home goes to the last keeper', async () => {
   expect((await typed(laptop, 'wait', await submit(['--files'], 'true'))).code).toBe(0)
-  const wakers = [sleeps(nas), sleeps(desk)]
+  const wakers = [closeLid(nas), closeLid(desk)]
   await laptop.end('SIGKILL')
   await laptop.up()
 
@@ -469,7 +463,7 @@ it.each(['nas', 'here'])(
 
 it('3 real nodes: a copy has the results at a keeper, or says that it lacks them', async () => {
   await mkdir(join(project, 'out'))
-  const old = await endWhileLaptopSleeps(['--files', '--keeper', 'nas', '--on', 'desk'], () => sleeps(nas))
+  const old = await endWhileLaptopSleeps(['--files', '--keeper', 'nas', '--on', 'desk'], () => closeLid(nas))
   await untilAllSee([laptop], 'nas', { status: expect.stringMatching(/suspect|dead/) })
   const copy = () => typed(laptop, 'cp', 'out', `desk:${outside}/`)
 
@@ -571,7 +565,7 @@ it.each(['was given up', 'is in --after'])(
   '3 real nodes: a task that is submitted offline gets the results of one that %s',
   async (how) => {
     const old = await submit(['--files', '--on', 'desk', '--keeper', 'nas'], `${until('go')}; echo old > out`)
-    const openLid = sleeps(laptop)
+    const openLid = closeLid(laptop)
     await writeFile(join(outside, 'go'), '')
     await typed(nas, 'wait', old)
     for (const node of [nas, desk]) await node.end('SIGKILL')
@@ -749,7 +743,7 @@ it('3 real nodes: results can be copied from their worker while the keeper is lo
 
 it('3 real nodes: a hand-over without an answer shows in `status` and `depends`, and can be cancelled', async () => {
   await laptop.cli(['wait', await submit([], 'true')])
-  const wake = sleeps(nas)
+  const wake = closeLid(nas)
   const { taskId, needsThisNode } = JSON.parse(
     (await typed(laptop, 'submit', '--json', '--keeper', 'nas', '--', 'sh', '-c', until('never'), outside))
       .out,

@@ -6,7 +6,7 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { totalmem } from 'node:os'
 import { join } from 'node:path'
-import { CodedError, type ExecutionId, LIMITS, MiB, toCodedError } from '../../base/index.ts'
+import { CodedError, type ExecutionId, hasExitedItself, LIMITS, MiB, toCodedError } from '../../base/index.ts'
 import type {
   ContainerSpec,
   Execution,
@@ -245,10 +245,7 @@ export class ContainerExecution implements Execution {
     if (this.container.inside !== undefined) return end
     const failure = end.cause === 'exited' && end.exitCode !== 0 ? await this.failure(plan) : {}
     const hasFailed =
-      end.cause === 'exited' &&
-      end.exitCode !== 0 &&
-      (end.exitCode ?? 128) < 128 &&
-      failure.cause === undefined
+      end.cause === 'exited' && end.exitCode !== 0 && hasExitedItself(end) && failure.cause === undefined
     if (hasFailed && this.failureHint !== undefined && this.spec.terminal === undefined)
       await reader('stderr', Buffer.from(`populi: ${this.failureHint}\n`)).catch(() => undefined)
     if (end.quiet) await removal.repairOwners(this.name)

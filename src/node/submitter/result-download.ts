@@ -5,7 +5,7 @@
  */
 import {
   CodedError,
-  EMPTY_RECEIPT,
+  hasExitedItself,
   isServer,
   LIMITS,
   type Receipt,
@@ -13,6 +13,7 @@ import {
   toCodedError,
 } from '../../base/index.ts'
 import {
+  buildDownloadState,
   type DownloadState,
   type EarlierAttempt,
   type FilesProgress,
@@ -300,11 +301,8 @@ function chooseStateWithoutDownload(record: TaskRecord, isAsked: boolean): 'home
   // A cancel skips the download, so that the prompt returns at once. Small results still come after Ctrl-C, because the command may have saved its work, and from a server, which ends in no other way.
   const cancelledMax =
     isInterrupted === true || hasEndlessAttempts(record) ? LIMITS.interruptedResultsBytesMax : -1
-  // A command with checkpoints that handles SIGTERM has saved its work, and its logs belong to those checkpoints. Codes from 128 stand for signals.
-  const hasSaved =
-    outcome.exitCode !== undefined &&
-    outcome.exitCode < 128 &&
-    uploadedFolderOf(work)?.checkpoint !== undefined
+  // A command with checkpoints that handles SIGTERM has saved its work, and its logs belong to those checkpoints.
+  const hasSaved = hasExitedItself(outcome) && uploadedFolderOf(work)?.checkpoint !== undefined
   const isKept =
     bytes > (outcome.cause === 'cancelled' && !hasSaved ? cancelledMax : LIMITS.resultDownloadBytesMax)
   return isKept && !isAsked && uploadedFolderOf(work)?.shared === undefined ? 'kept' : undefined
@@ -314,8 +312,3 @@ function shapeOf(error: CodedError): NonNullable<DownloadState['error']> {
   const { code, message, hint } = error.toShape()
   return { code, message, hint }
 }
-
-const buildDownloadState = (known: Partial<DownloadState> & Pick<DownloadState, 'state'>): DownloadState => ({
-  ...EMPTY_RECEIPT,
-  ...known,
-})

@@ -3,6 +3,7 @@
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { onTestFinished } from 'vitest'
 import { z } from 'zod'
 import { DemoNode, type DemoRunEvent, outputOf, type Status } from '../../../bootstrap/testbeds/demo-node.ts'
 import { formMesh } from '../../../bootstrap/testbeds/form-mesh.ts'
@@ -123,3 +124,11 @@ export async function residentMiB(pid: number): Promise<number> {
 /** Types a command in a folder, and returns its output whatever its exit code. */
 export const typedIn = (folder: string, node: DemoNode, args: readonly string[]) =>
   node.call(args, '', folder)
+
+/** Freezes a node, at most until the test ends. @returns the function that opens the lid. */
+export function closeLid(node: DemoNode): () => void {
+  const open = () => node.signal('SIGCONT')
+  node.signal('SIGSTOP')
+  onTestFinished(open)
+  return open
+}

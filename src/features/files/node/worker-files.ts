@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path'
 import {
   type CodedError,
   type ExecutionId,
+  hasExitedItself,
   isServer,
   LIMITS,
   type Logger,
@@ -179,8 +180,7 @@ export class WorkerFiles implements TaskFiles {
     const { client, scheduler, logger } = this.init
     const results = resultsIdOf(record, record)
     const keptMs = end.cause === 'cancelled' ? LIMITS.cancelledResultsKeptMs : LIMITS.resultsKeptMs
-    // A shell reports an exit code of 128 or more for a program killed by a signal.
-    const hasExited = end.exitCode !== undefined && end.exitCode < 128
+    const hasExited = hasExitedItself(end)
     const below = this.checkpoints.get(results)?.below
     const { termUnixMs } = end
     const saving = below === undefined || termUnixMs === undefined ? undefined : { below, termUnixMs }

@@ -95,8 +95,12 @@ export const isClosedToOthers = (mode: number): boolean => (mode & 0o007) === 0
 export const privateIfClosedToOthers = (entry: Entry, { mode }: Stats): Entry =>
   entry.kind !== 'link' && isClosedToOthers(mode) ? { ...entry, isPrivate: true } : entry
 
+/** A link has no permissions of its own, and a path may be gone since the walk. */
+export const statEntry = (folder: string, entry: Entry): Stats | undefined =>
+  entry.kind === 'link' ? undefined : tryOrUndefined(() => statSync(`${folder}/${entry.path}`))
+
 export function withPrivacy(folder: string, entry: Entry): Entry {
-  const stats = entry.kind === 'link' ? undefined : tryOrUndefined(() => statSync(`${folder}/${entry.path}`))
+  const stats = statEntry(folder, entry)
   return stats ? privateIfClosedToOthers(entry, stats) : entry
 }
 

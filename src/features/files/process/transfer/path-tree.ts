@@ -9,6 +9,7 @@ import {
   isClosedToOthers,
   isPrivate,
   privateIfClosedToOthers,
+  statEntry,
   walk,
 } from '../walk.ts'
 import { ServedTree } from './served-tree.ts'
@@ -49,8 +50,7 @@ function readPermissions(
   const readOnly: string[] = []
   const ofGroup: string[] = []
   const entries = found.map((entry) => {
-    const stats =
-      entry.kind === 'link' ? undefined : tryOrUndefined(() => statSync(`${folder}/${entry.path}`))
+    const stats = statEntry(folder, entry)
     if (stats === undefined) return entry
     if (entry.kind === 'file' && isReadOnly(stats.mode)) readOnly.push(entry.path)
     if (isClosedToOthers(stats.mode) && !isPrivate(stats.mode)) ofGroup.push(entry.path)
