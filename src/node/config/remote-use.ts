@@ -1,4 +1,4 @@
-/** Derives from the settings whether this node runs other nodes' tasks and may send tasks to them. ADR 0036 has the table. */
+/** Derives from the settings whether this node runs other nodes' tasks and may send tasks to them. ADR 0036 has the reasons. */
 import { CodedError } from '../../base/index.ts'
 import { type ConfigLayers, describeSettingSource, readSetting } from './read-setting.ts'
 import { SETTINGS } from './settings.ts'

@@ -1,7 +1,7 @@
 /**
  * identity: the identity of this node, and how a machine becomes a member of the scope: keys and their files,
  * credentials, invites, and both sides of enrolment. It contacts no peer except the one that it enrols with, and uses
- * no database: `node/` stores what is replicated. States, failures and attacks: docs/decisions/0005-enrolment.md.
+ * no database: `node/` stores what is replicated. The protocol and its reasons: docs/decisions/0005-enrolment.md.
  */
 export { decryptAesGcm, encryptAesGcm, ZERO_NONCE_GCM_PARAMS } from './aes-gcm.ts'
 export { createSystemBackOff, withBackOff } from './back-off.ts'

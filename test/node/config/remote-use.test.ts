@@ -19,7 +19,7 @@ function remote(env: Record<string, string>, toml = '', flags = {}) {
   return loadConfig({ features: FEATURES, dataDir, env, flags }).remote
 }
 
-/** The table of ADR 0036. */
+/** The rule of ADR 0036. */
 test.each([
   [undefined, undefined, 'submits', 'lend decides'],
   ['1', '1', 'submits', 'lends'],
