@@ -185,21 +185,21 @@ describe('3 real nodes, and two workers with engines', NIGHTLY, () => {
   })
 
   it('a rebuilt image is named with the command that sends it, and a machine that lacks it comes last', async () => {
-    const build = (engine: string, mark: string) =>
-      theLab().asAccount([
-        engine,
-        'import',
-        ...['--change', 'ENV PATH=/bin', '--change', `ENV BUILD=${mark}`],
-        join(theLab().folder, 'image.tar'),
-        'app',
-      ])
+    const archive = join(theLab().folder, 'image.tar')
+    const build = async (engine: string, mark: string) => {
+      // Podman dates an imported image by its archive.
+      await theLab().asRoot(['touch', archive])
+      const changes = ['--change', 'ENV PATH=/bin', '--change', `ENV BUILD=${mark}`]
+      await theLab().asAccount([engine, 'import', ...changes, archive, 'app'])
+    }
     const run = (...options: string[]) =>
       typedIn(work, node('podman'), ['run', ...options, '--image', 'app', '--', 'sh', '-c', 'echo $BUILD'])
-    await build('podman', 'new')
+    await build('podman', 'first')
     const alone = await run()
-    expect([alone.out, alone.err]).toEqual(['new\n', expect.not.stringContaining('docker')])
+    expect([alone.out, alone.err]).toEqual(['first\n', expect.not.stringContaining('docker')])
 
     await build('docker', 'old')
+    await build('podman', 'new')
     const stale = await run()
     expect(stale.out).toBe('old\n')
     expect(stale.err).toContain(
