@@ -51,6 +51,8 @@ async function bundleEntries(
     cwd: root,
     input,
     platform: 'node',
+    // The oldest Node.js that `engines` in package.json accepts. It has no `using`.
+    transform: { target: 'node22.18' },
     preserveEntrySignatures: 'allow-extension',
     external: ['koffi'],
     plugins: [databaseBinary],

@@ -1,12 +1,15 @@
-/** The npm package, installed into a folder of its own: two nodes form a mesh, and one runs a command on the other. */
+/** The npm package with the oldest Node.js that it accepts: two nodes form a mesh, and one runs commands on the other. */
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtemp, readdir, rm } from 'node:fs/promises'
+import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { promisify } from 'node:util'
 import { afterEach, beforeEach, expect, inject, test } from 'vitest'
+import manifest from '../../package.json' with { type: 'json' }
+
+const OLDEST_NODE = `${manifest.engines.node.replace('>=', '')}.0`
 
 const run = promisify(execFile)
 const nodes: ChildProcess[] = []
@@ -43,14 +46,22 @@ async function up(name: string, args: readonly string[], input = ''): Promise<vo
 test('npm install -g', async () => {
   const release = inject('release')
   const [file = ''] = (await readdir(release)).filter((name) => name.endsWith('.tgz'))
-  await run('npm', ['install', '--global', '--prefix', join(home, 'prefix'), join(release, file)], { env })
+  const packages = [join(release, file), `node-linux-${process.arch}@${OLDEST_NODE}`]
+  await run('npm', ['install', '--global', '--prefix', join(home, 'prefix'), ...packages], { env })
+  expect((await run('node', ['--version'], { env })).stdout).toBe(`v${OLDEST_NODE}\n`)
 
+  const cwd = join(home, 'project')
+  await mkdir(cwd)
   await up('desk', ['--new'])
-  const desk = async (...args: readonly string[]) =>
-    (await run('populi', ['--data-dir', join(home, 'desk'), ...args], { env })).stdout
-  await up('attic', ['--join', '-'], await desk('invite'))
+  const desk = (...args: readonly string[]) =>
+    run('populi', ['--data-dir', join(home, 'desk'), ...args], { env, cwd })
+  await up('attic', ['--join', '-'], (await desk('invite')).stdout)
   const variable = ['--env', 'WORDS=from desk']
   await expect
     .poll(() => desk('run', '--on', 'attic', ...variable, '--', 'sh', '-c', 'echo $WORDS').catch(String))
-    .toBe('from desk\n')
+    .toMatchObject({ stdout: 'from desk\n' })
+
+  await writeFile(join(cwd, 'question'), '42')
+  await desk('run', '--on', 'attic', '--files', '--', 'cp', 'question', 'answer')
+  expect(await readFile(join(cwd, 'answer'), 'utf8')).toBe('42')
 })
