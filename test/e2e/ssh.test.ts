@@ -1,5 +1,6 @@
 /** `populi ssh` between two plain accounts in two network namespaces. The oracle is a real `sshd` of the same account. */
 import { execFile, spawn } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { chmodSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,6 +9,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { z } from 'zod'
 import { CLI, DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
 import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
+import { MiB } from '../../src/base/index.ts'
 import { FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
 import { TestAccount } from './support/accounts.ts'
 import { PATIENT } from './support/conditions.ts'
@@ -226,6 +228,24 @@ manager.shutdown_kernel()
 END`)
     expect(out, err).toContain(`\nKeyboardInterrupt\n${service.name}\n`)
     await expect.poll(states).not.toContain('running')
+  })
+
+  it("a copy in both directions is intact after a crash of the desk's node", async () => {
+    const sent = randomBytes(40 * MiB)
+    const [program = '', ...args] = atLaptop('exec ssh desk.populi cat')
+    const child = spawn(program, args, options())
+    onTestFinished(() => void child.kill())
+    const ended = once(child, 'exit')
+    child.stdin.on('error', () => undefined).end(sent)
+    const received: Buffer[] = []
+    // Nothing is read during the restart, so it is in the middle of the copy.
+    for await (const chunk of child.stdout) {
+      if (received.push(chunk) !== 20) continue
+      await desk.crash()
+      await desk.up()
+    }
+    expect(await ended).toEqual([0, null])
+    expect(Buffer.concat(received).equals(sent)).toBe(true)
   })
 
   it('a connection survives the change from the LAN to the overlay', async () => {
