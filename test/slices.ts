@@ -41,7 +41,7 @@ export const NIGHTLY_FILES = [
   'test/e2e/{rejoin,reused-node-id,rollout,saving,takeover,top,votes,waking}.test.ts',
   // Single features beside 0.1 and 0.2. Each release keeps its stored data and a mixed mesh in the default stages.
   'test/upgrade/{amd-gpus,anywhere,arrays,bound-tasks,expel,files,fleet,guests}.test.ts',
-  'test/upgrade/{images-and-secrets,interrupt,mac,models,own-keys,python}.test.ts',
+  'test/upgrade/{images-and-secrets,interrupt,mac,models,own-keys,python,ssh}.test.ts',
   // Further builds and systems.
   'test/e2e/package.test.ts',
   'test/packages/{all-platforms,awake,image,limits,newcomer,restarts}.test.ts',
