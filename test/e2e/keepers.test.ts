@@ -572,12 +572,10 @@ it.each(['was given up', 'is in --after'])(
     openLid()
     await untilLaptopIsAlone()
     if (how === 'was given up') await typed(laptop, 'cancel', '--force', old)
-    const after = how === 'is in --after' ? ['--after', old] : []
-    const next = await typed(laptop, 'submit', '--files', '--on', 'desk', ...after, '--', 'cat', 'out')
-    await nas.up()
-    // A task does not wait for one that was given up, so those results have to come before its worker is back.
-    if (how === 'was given up') await expect.poll(() => read('out')).toBe('old\n')
-    await desk.up()
+    // A task that was given up draws no other to its keeper, so the first machine to return would get this one.
+    const link = how === 'is in --after' ? ['--after', old] : ['--keeper', 'nas']
+    const next = await typed(laptop, 'submit', '--files', '--on', 'desk', ...link, '--', 'cat', 'out')
+    for (const node of [desk, nas]) await node.up()
 
     const { out, err } = await typed(laptop, 'logs', '-f', next.out.trim())
     expect(out, next.err + err).toBe('old\n')
