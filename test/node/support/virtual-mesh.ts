@@ -3,6 +3,7 @@
  * production, without processes and sockets. Time passes only in `run`.
  */
 
+import { taskIds } from '../../../simulations/world/incarnation.ts'
 import { MemoryDisk, openMemoryStores } from '../../../simulations/world/memory-disk.ts'
 import type { AuthorityCommand } from '../../../src/authority/commands.ts'
 import {
@@ -38,7 +39,6 @@ import { MemberRegistry } from '../../../src/node/members/member-registry.ts'
 import { HookSet } from '../../../src/node/mesh/hooks.ts'
 import type { MeshNodeInit } from '../../../src/node/mesh/mesh-node.ts'
 import { MeshNode } from '../../../src/node/mesh/mesh-node.ts'
-import { unpredictableTaskIds } from '../../../src/node/submitter/task-ids.ts'
 import type { MachineResourceMeter } from '../../../src/node/worker/reservations.ts'
 import { bootstrapLog } from '../../../src/raft/index.ts'
 import type { ListableMetaStore } from '../../../src/store/index.ts'
@@ -231,6 +231,7 @@ export class VirtualMesh {
   readonly failures = this.net.failures
   private readonly names: readonly string[]
   private readonly rootKey = SigningKey.generate()
+  private readonly taskIds = taskIds(new Random(1))
   /** Additional fields of the node's record. The node checks them once a second, as in production. */
   readonly facts = new Map<string, Partial<NodeRecord>>()
   /** What the program on a machine knows, where it is another version; checked when it boots. */
@@ -350,7 +351,7 @@ export class VirtualMesh {
       clock: life,
       scheduler: life,
       random: new Random(this.nodes.indexOf(entry) * 100 + entry.life),
-      taskIds: unpredictableTaskIds,
+      taskIds: this.taskIds,
       features,
       logger: silentLogger,
       events: { record: (event) => (entry.log ? entry.log.record(event) : entry.events.push(event)) },
