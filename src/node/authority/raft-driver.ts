@@ -369,10 +369,8 @@ export class RaftDriver {
   private provideSnapshots(peers: readonly PeerId[]): void {
     let snapshot: ReturnType<RaftDriverInit['makeSnapshot']> | undefined
     for (const peer of peers) {
-      // Skip a peer that is too old for the snapshot. Upgrading it closes the connection, and Raft then requests the snapshot again.
-      if (!this.init.features.canReadState(peer)) continue
-      if (!this.sender.hasCapacity) {
-        // The snapshot is retried when the peer answers the next heartbeat.
+      if (!this.init.features.canReadState(peer) || !this.sender.hasCapacity) {
+        // The snapshot is retried when the peer answers the next heartbeat. A peer also looks too old until its version is known.
         this.core.snapshotFailed(peer)
         continue
       }

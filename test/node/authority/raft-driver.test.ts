@@ -147,6 +147,19 @@ test('3 voters, one too old to read the log: it gets neither entries nor a snaps
   expect(old.texts).toEqual(texts(100))
 })
 
+test('a follower whose version becomes known late gets its snapshot on the same connection', async () => {
+  const group = new RaftGroup(SMALL)
+  const leader = await group.start()
+  const [late] = group.followers()
+  if (late === undefined) throw new Error('a follower')
+  group.outdated.add(late.self)
+  for (const text of texts(100)) leader.propose(text)
+  await group.time.run(2000)
+  group.outdated.clear()
+  await group.time.run(1000)
+  expect(late.texts).toEqual(texts(100))
+})
+
 test('a connection that closes in the middle of a snapshot: it comes again', async () => {
   const group = new RaftGroup(SMALL)
   const leader = await group.start()
