@@ -69,7 +69,9 @@ export class BoundedOverlap implements Checker {
     if (earlier !== undefined && later !== undefined) {
       earlier.overlapMs += atMs - task.changedAtMs
       const { overlapMsMax, noticedByMs } = this.limits
-      const allowedMs = earlier.spawnedAtMs < noticedByMs ? overlapMsMax : 0
+      // Placement keeps tasks away from a clock that was noticed. The workload's lease clients start their commands without it.
+      const isPlaced = !name.key.startsWith('key-')
+      const allowedMs = isPlaced && earlier.spawnedAtMs >= noticedByMs ? 0 : overlapMsMax
       const message = `executes ${name.key} beside ${later.node} for ${Math.round(earlier.overlapMs)} ms, and ${allowedMs} ms are allowed`
       if (earlier.overlapMs > allowedMs)
         this.sink.violation({ checker: this.name, message, node: earlier.node, atMs })
