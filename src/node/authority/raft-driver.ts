@@ -369,7 +369,8 @@ export class RaftDriver {
   private provideSnapshots(peers: readonly PeerId[]): void {
     let snapshot: ReturnType<RaftDriverInit['makeSnapshot']> | undefined
     for (const peer of peers) {
-      if (!this.init.features.canReadState(peer) || !this.sender.hasCapacity) {
+      const isMet = this.init.untilMet(peer) === undefined
+      if (!isMet || !this.init.features.canReadState(peer) || !this.sender.hasCapacity) {
         // The snapshot is retried when the peer answers the next heartbeat. A peer also looks too old until its version is known.
         this.core.snapshotFailed(peer)
         continue

@@ -160,6 +160,31 @@ test('a follower whose version becomes known late gets its snapshot on the same 
   expect(late.texts).toEqual(texts(100))
 })
 
+test('a snapshot that falls due during an introduction is sent after it', async () => {
+  const group = new RaftGroup(SMALL)
+  const leader = await group.start()
+  const [behind] = group.followers()
+  const receive = leader.handlers.get('raft')
+  if (behind === undefined || receive === undefined) throw new Error('a follower')
+  group.outdated.add(behind.self)
+  for (const text of texts(100)) leader.propose(text)
+  await group.time.run(2000)
+  const meeting = gate()
+  // The introduction begins after the follower's answer to a heartbeat, and before the leader acts on it.
+  leader.handlers.set('raft', (from, bytes) => {
+    const received = receive(from, bytes)
+    if (from === behind.self && group.outdated.delete(from)) group.meetings.set(from, meeting.opens)
+    return received
+  })
+  while (group.meetings.size === 0) await group.time.run(1)
+  await group.time.run(10)
+  expect(behind.texts).toEqual([])
+  group.meetings.clear()
+  meeting.open()
+  await group.time.run(1000)
+  expect(behind.texts).toEqual(texts(100))
+})
+
 test('a connection that closes in the middle of a snapshot: it comes again', async () => {
   const group = new RaftGroup(SMALL)
   const leader = await group.start()

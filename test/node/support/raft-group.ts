@@ -77,7 +77,7 @@ export class Member implements Transport {
       logger: silentLogger,
       tickMs: TICK_MS,
       slowness: () => 1,
-      untilMet: () => undefined,
+      untilMet: (peer) => group.meetings.get(peer),
       features: {
         canRead: (peer, entries) => entries.length === 0 || !group.outdated.has(peer),
         canReadState: (peer) => !group.outdated.has(peer),
@@ -182,6 +182,8 @@ export class RaftGroup {
   snapshotFramesMax = Number.POSITIVE_INFINITY
   /** Members whose version can read no entries. */
   readonly outdated = new Set<PeerId>()
+  /** Members to which the others are still introducing themselves. */
+  readonly meetings = new Map<PeerId, Promise<void>>()
   private readonly cut = new Set<PeerId>()
   private snapshotFrames = 0
 
