@@ -27,6 +27,9 @@ import type { MailFact } from './mail-facts.ts'
 import type { ScheduleFact } from './schedule-facts.ts'
 import type { WorkFact } from './work-facts.ts'
 
+/** Begins the keys that the workload's clients contest. No task's key begins with it. */
+export const CLIENT_KEY_PREFIX = 'key-'
+
 /**
  * Digest of an entry's data or of a state. Equal digests mean equal bytes. Hexadecimal, of a length that the world
  * chooses.

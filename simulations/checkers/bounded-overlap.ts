@@ -3,7 +3,7 @@
  * all if the earlier one began after the mesh had time to notice the clock.
  */
 import type { PeerId, ScopeKey } from '../../src/base/index.ts'
-import type { Observation, Observed } from '../observation.ts'
+import { CLIENT_KEY_PREFIX, type Observation, type Observed } from '../observation.ts'
 import type { Checker, Sink } from './checker.ts'
 
 export interface OverlapLimits {
@@ -70,7 +70,7 @@ export class BoundedOverlap implements Checker {
       earlier.overlapMs += atMs - task.changedAtMs
       const { overlapMsMax, noticedByMs } = this.limits
       // Placement keeps tasks away from a clock that was noticed. The workload's lease clients start their commands without it.
-      const isPlaced = !name.key.startsWith('key-')
+      const isPlaced = !name.key.startsWith(CLIENT_KEY_PREFIX)
       const allowedMs = isPlaced && earlier.spawnedAtMs >= noticedByMs ? 0 : overlapMsMax
       const message = `executes ${name.key} beside ${later.node} for ${Math.round(earlier.overlapMs)} ms, and ${allowedMs} ms are allowed`
       if (earlier.overlapMs > allowedMs)

@@ -13,6 +13,7 @@ import {
 } from '../../src/base/index.ts'
 import type { Execution } from '../../src/exec/index.ts'
 import type { MeshNode } from '../../src/node/index.ts'
+import { CLIENT_KEY_PREFIX } from '../observation.ts'
 import type { Machine } from '../world/machine.ts'
 import type { VirtualProcess } from '../world/virtual-process.ts'
 import type { World } from '../world/world.ts'
@@ -238,7 +239,7 @@ export class LeaseClient {
   }
 
   private drawKey(): ScopeKey {
-    return `key-${this.random.integer(1, this.workload.keys)}` as ScopeKey
+    return `${CLIENT_KEY_PREFIX}${this.random.integer(1, this.workload.keys)}` as ScopeKey
   }
 
   private get name(): string {

@@ -3,7 +3,7 @@
  * client counts from the time when it sent the request, and subtracts the possible difference between clocks.
  */
 import type { LeaseId, PeerId, Random, ScopeKey } from '../../src/base/index.ts'
-import type { LeaseCall } from '../observation.ts'
+import { CLIENT_KEY_PREFIX, type LeaseCall } from '../observation.ts'
 import type { World } from '../world/world.ts'
 import type { AskLegacy, LegacyWork, LegacyWorkload } from './legacy-request.ts'
 
@@ -49,7 +49,7 @@ export class LegacyHolder {
 
   async step(): Promise<void> {
     const { random, workload, world, name, leaseTtlMs: ttlMs, peer } = this.init
-    const key = `key-${random.integer(1, workload.keys)}` as ScopeKey
+    const key = `${CLIENT_KEY_PREFIX}${random.integer(1, workload.keys)}` as ScopeKey
     if (this.holdings.has(key)) return
     const sentMs = world.queue.nowMs
     const call = { kind: 'grant', key, holder: peer, ttlMs } as const
