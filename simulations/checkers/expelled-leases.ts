@@ -41,8 +41,10 @@ export class ExpelledLeases implements Checker {
         this.stolen.add(observation.node)
         return
       case 'expulsions-known': {
-        const { node, atMs, expulsions } = observation
-        this.knownMs.set(node, { atMs, subjects: new Set(expulsions.map(([, subject]) => subject)) })
+        const { node, atMs, expulsions, kept } = observation
+        // An expulsion is void if its issuer is out (ADR 0047). `expelled-silent` checks whom a node may keep.
+        const subjects = expulsions.map(([, subject]) => subject).filter((peer) => !kept.includes(peer))
+        this.knownMs.set(node, { atMs, subjects: new Set(subjects) })
         return
       }
       case 'role-changed':
