@@ -88,7 +88,7 @@ async function rest(
   household.probe()
   for (let quiet = 0; quiet < IDLE_POLLS && queue.nowMs < untilMs && !ended(); ) {
     await world.run(queue.nowMs + REST_POLL_MS, ended)
-    quiet = household.isAtRest && theft.isOver ? quiet + 1 : 0
+    quiet = household.isAtRest && theft.isOver && !world.network.isReconnecting ? quiet + 1 : 0
   }
   if (ended()) return
   theft.report()

@@ -280,6 +280,13 @@ export class Network implements Paths {
     return this.endAt(peer, self) === undefined ? 'half-open' : 'connected'
   }
 
+  /** Whether a machine that cannot be dialled has yet to connect to one that it can reach. */
+  get isReconnecting(): boolean {
+    return [...this.undialable].some((self) =>
+      this.endpoints.some(({ peer }) => ['apart', 'half-open'].includes(this.stateOf(self, peer))),
+    )
+  }
+
   private connect(one: Endpoint, other: Endpoint): void {
     const name = pairName(one.peer, other.peer)
     const old = this.connections.get(name)
