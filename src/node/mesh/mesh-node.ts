@@ -219,7 +219,7 @@ export class MeshNode {
     this.rights = rights
     this.events = new EventRecorder(init.events, scheduler, (peer) => registry.nodeIdOf(peer))
     this.link = new TaskMessageChannel(transport, scheduler, logger.child({ room: 'task' }), rights)
-    this.rpc = new Rpc(transport, scheduler, logger.child({ room: 'rpc' }), rights)
+    this.rpc = new Rpc(transport, scheduler, logger.child({ room: 'rpc' }), rights, init.clock.wall())
     this.rpc.nameOf = (peer) => init.registry.nameOf(peer)
     this.rpc.audit = (change) => init.audit?.record(change)
     this.streams = new StreamRouter(init.streams ?? NO_STREAMS, rights)

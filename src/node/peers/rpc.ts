@@ -56,7 +56,7 @@ export class Rpc {
   private readonly handlers = new Map<string, Handled>()
   private readonly pending = new Map<number, Pending>()
   private readonly serving = new Map<PeerId, number>()
-  private nextId = 1
+  private nextId: number
   /** If set, incoming requests from other nodes are held until this promise resolves. */
   gate: Promise<void> | undefined
   /** Returns a peer's name for use in error messages. */
@@ -64,12 +64,19 @@ export class Rpc {
   /** Writes the audit log entry of a request that declares `audit`. */
   audit: ((change: { who: string; action: string; subject: string }) => void) | undefined
 
+  /**
+   * @param startedUnixMs sets the first request id. A slow peer may still answer this node's previous process, over the new connection,
+   *   and that answer must not match a request of this one.
+   */
   constructor(
     transport: Transport,
     scheduler: Scheduler,
     logger: Logger,
     rights: RoleGuard = ALLOW_ALL_ROLE_GUARD,
+    startedUnixMs = 0,
   ) {
+    // The id stays within 32 bits, to keep frames small.
+    this.nextId = (Math.floor(startedUnixMs) % 2 ** 31) + 1
     this.transport = transport
     this.scheduler = scheduler
     this.logger = logger

@@ -1,5 +1,6 @@
 import { describe, expect, it, vi } from 'vitest'
-import { CodedError, encode, LIMITS, type PeerId } from '../../../src/base/index.ts'
+import { CodedError, encode, LIMITS, type PeerId, silentLogger } from '../../../src/base/index.ts'
+import { Rpc } from '../../../src/node/peers/rpc.ts'
 import { A, B, pair, raw } from '../support/rpc-pair.ts'
 
 /** These tests need no method of the program. */
@@ -13,6 +14,17 @@ describe('requests between two nodes', () => {
     const { asking, serving } = pair()
     serving.handle(raw('echo'), async (body, from) => encode([from, body]))
     expect(await asking.request(B, raw('echo'), BODY, 1000)).toEqual(encode([A, BODY]))
+  })
+
+  it('of a restarted node do not get the late answers to its previous process', async () => {
+    const { left, scheduler, serving } = pair()
+    const startedAt = (unixMs: number) => new Rpc(left, scheduler, silentLogger, undefined, unixMs)
+    const slow = Promise.withResolvers<void>()
+    serving.handle(raw('echo'), (body) => slow.promise.then(() => body))
+    void startedAt(1_800_000_000_000).request(B, raw('echo'), encode('old'), 1000)
+    const answer = startedAt(1_800_000_002_000).request(B, raw('echo'), encode('new'), 1000)
+    slow.resolve()
+    expect(await answer).toEqual(encode('new'))
   })
 
   it('to this node itself go through the same handler', async () => {
