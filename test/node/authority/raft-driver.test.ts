@@ -14,6 +14,18 @@ const texts = (count: number, from = 0): readonly string[] =>
   Array.from({ length: count }, (_, at) => `text ${at + from}`)
 const SMALL = { compactEntriesMax: 20 }
 
+/** A group whose log was cut while one follower was too old to read it. */
+async function withOutdatedFollower() {
+  const group = new RaftGroup(SMALL)
+  const leader = await group.start()
+  const [old] = group.followers()
+  if (old === undefined) throw new Error('a follower')
+  group.outdated.add(old.self)
+  for (const text of texts(100)) leader.propose(text)
+  await group.time.run(2000)
+  return { group, leader, old }
+}
+
 function appendsIn(frames: readonly Frame[]): readonly number[] {
   return frames
     .filter(({ protocol }) => protocol === 'raft')
@@ -129,13 +141,7 @@ test('a node that was away while the log was cut gets a snapshot in chunks, at t
 })
 
 test('3 voters, one too old to read the log: it gets neither entries nor a snapshot before its update', async () => {
-  const group = new RaftGroup(SMALL)
-  const leader = await group.start()
-  const [old] = group.followers()
-  if (old === undefined) throw new Error('a follower')
-  group.outdated.add(old.self)
-  for (const text of texts(100)) leader.propose(text)
-  await group.time.run(2000)
+  const { group, leader, old } = await withOutdatedFollower()
   expect(leader.texts).toEqual(texts(100))
   expect(leader.driver.core.status.baseIndex).toBeGreaterThan(50)
   expect(old.texts).toEqual([])
@@ -148,27 +154,16 @@ test('3 voters, one too old to read the log: it gets neither entries nor a snaps
 })
 
 test('a follower whose version becomes known late gets its snapshot on the same connection', async () => {
-  const group = new RaftGroup(SMALL)
-  const leader = await group.start()
-  const [late] = group.followers()
-  if (late === undefined) throw new Error('a follower')
-  group.outdated.add(late.self)
-  for (const text of texts(100)) leader.propose(text)
-  await group.time.run(2000)
+  const { group, old: late } = await withOutdatedFollower()
   group.outdated.clear()
   await group.time.run(1000)
   expect(late.texts).toEqual(texts(100))
 })
 
 test('a snapshot that falls due during an introduction is sent after it', async () => {
-  const group = new RaftGroup(SMALL)
-  const leader = await group.start()
-  const [behind] = group.followers()
+  const { group, leader, old: behind } = await withOutdatedFollower()
   const receive = leader.handlers.get('raft')
-  if (behind === undefined || receive === undefined) throw new Error('a follower')
-  group.outdated.add(behind.self)
-  for (const text of texts(100)) leader.propose(text)
-  await group.time.run(2000)
+  if (receive === undefined) throw new Error('a handler')
   const meeting = gate()
   // The introduction begins after the follower's answer to a heartbeat, and before the leader acts on it.
   leader.handlers.set('raft', (from, bytes) => {
