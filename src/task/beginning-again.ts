@@ -84,6 +84,16 @@ const LOSSES: ReadonlySet<Reason | undefined> = new Set(['worker_lost', 'machine
 export const wasEndedByWorkerRestart = ({ attempt }: TaskRecord): boolean =>
   attempt?.outcome?.cause === 'worker-restarted' || attempt?.outcome?.cause === 'node-stopping'
 
+/**
+ * Whether a task that waits for its machine may try it again at once, because only a slow grant has used up the lease. A repeated stop
+ * waits, so that one slow minute does not reach the limit of stops.
+ */
+export function wasOfferedTooLate(record: TaskRecord): boolean {
+  const { attempt, stops } = record
+  const isLate = attempt?.isUnbegun === true && attempt.outcome?.cause === 'lease-lost'
+  return isLate && stops.length <= 1 && waitsForRequestedNode(record)
+}
+
 /** Whether a task pinned to a machine restarts there after a loss. A command that has started is rerun only with retries or a checkpoint. */
 export function restartsOnRequestedNode(record: TaskRecord): boolean {
   const { attempt, reason } = record

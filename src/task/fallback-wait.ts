@@ -12,6 +12,7 @@ import {
   mayStartNewAttempt,
   restartsOnRequestedNode,
   wasEndedByWorkerRestart,
+  wasOfferedTooLate,
   withRestartRefusal,
 } from './beginning-again.ts'
 import { BIND_CAUSES, type BindDecision } from './binding.ts'
@@ -160,9 +161,10 @@ export class FallbackStateHandler {
     if (mayGoOn && fallback === 'local' && !isPlaced) return false
     if (!mayGoOn) this.recorder.finish('failed', { reason, error: withRestartRefusal(record, error) })
     else {
-      // Exclude this worker from the next placement, unless it is back from a restart. It is eligible again after the task has waited in the queue.
+      // Exclude this worker from the next placement, unless it is known to be ready. It is eligible again after the task has waited in the queue.
+      const isReady = isBack || wasOfferedTooLate(record)
       const returnsTo = isRestart && fallback === 'wait' && !record.attached ? nodeId : undefined
-      this.recorder.update({ refusedBy: isBack ? refusedBy : [...refusedBy, peer], returnsTo })
+      this.recorder.update({ refusedBy: isReady ? refusedBy : [...refusedBy, peer], returnsTo })
       this.placeAnew()
     }
     return true

@@ -49,6 +49,25 @@ describe('the attempt limit', () => {
   })
 })
 
+describe('a task for a named machine whose lease ran out before the start', () => {
+  function nodesExcludedAfter(script: SubmitterScript, outcome: Outcome) {
+    const lease = (script.task.record.attempts + 1) as LeaseId
+    script.do({ type: 'placed', peer: WORKER, nodeId: nodeId('worker'), reason: 'requested_node' })
+    script.do({ ...granted(lease), binding: { cause: 'named_node' } })
+    return script.say(WORKER, result(lease, outcome, 0)).find((effect) => effect.type === 'place')?.exclude
+  }
+
+  it('tries that machine again at once, and waits after the second time', () => {
+    const script = submit({ fallback: 'none' })
+    expect(nodesExcludedAfter(script, endedBy('lease-lost'))).toEqual([])
+    expect(nodesExcludedAfter(script, endedBy('lease-lost'))).toEqual([WORKER])
+  })
+
+  it('waits if the machine was stopping instead', () => {
+    expect(nodesExcludedAfter(submit({ fallback: 'none' }), endedBy('node-stopping'))).toEqual([WORKER])
+  })
+})
+
 describe('--restart always', () => {
   const demand = { resources: { extra: { restart: 'always' } } }
 
