@@ -67,21 +67,21 @@ const failureOf = (promise: Promise<unknown>): Promise<unknown> =>
     (error: unknown) => error,
   )
 
-beforeAll(async () => {
-  writeFileSync(journal, '')
-  const dataDir = join(folder, 'home')
+/** Starts `home` in a new mesh. @returns a function that closes it. */
+async function startHome(leaseTtlMs: number): Promise<() => Promise<void>> {
+  const dataDir = join(folder, `home-${leaseTtlMs}`)
   await initNode({ dataDir, nodeId: 'home' })
   home = await createNode({
     dataDir,
-    settings: { ...SETTINGS, voterPolicy: 'always' },
+    settings: { ...SETTINGS, voterPolicy: 'always', leaseTtlMs },
     functions: functionsOf('home', journal),
     logger: silentLogger,
   })
-})
+  return () => home.close()
+}
 
-afterAll(async () => {
+afterAll(() => {
   for (const child of children) child.kill('SIGKILL')
-  await home.close()
   rmSync(folder, { recursive: true, force: true })
 })
 
@@ -89,7 +89,9 @@ describe('a program that embeds a node, with another one as its worker', () => {
   let at: Awaited<ReturnType<typeof worker>>
 
   beforeAll(async () => {
+    const close = await startHome(WAIT_MS)
     at = await worker()
+    return close
   })
 
   afterAll(async () => {
@@ -205,6 +207,9 @@ describe('a program that embeds a node, with another one as its worker', () => {
 
 describe('a worker that does not stop when it must', () => {
   let at: Awaited<ReturnType<typeof worker>>
+
+  // Short leases, because these tests wait for the end of a lost worker's lease.
+  beforeAll(() => startHome(2000))
 
   beforeEach(async () => {
     writeFileSync(journal, '')

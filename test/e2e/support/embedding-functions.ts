@@ -1,12 +1,10 @@
 import { appendFileSync } from 'node:fs'
 import type { FunctionHandler, NodeSettings } from '../../../src/index.ts'
 
-/** Short leases, because the tests wait for the end of a lost worker's lease. */
 export const SETTINGS = {
   peerPort: 0,
   facadePort: 0,
   voterPolicy: 'auto',
-  leaseTtlMs: 2000,
   remoteExecute: true,
   leaseGating: true,
 } as const satisfies NodeSettings
