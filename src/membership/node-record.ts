@@ -214,11 +214,11 @@ export const nodeRecordSchema = z
     amd_gpu_free_mib: list(z.number().int().nonnegative(), LIMITS.gpuDevicesMax),
     /** Free space on the node for files uploaded with tasks. It is measured and rounded, so that it seldom changes. */
     files_room_bytes: count,
-    /** The servers that the node keeps and that are down. `fault` continues "the server NAME". */
+    /** The servers that the node keeps and that are down. `fault` continues "the server NAME", and `ends` counts its ended starts. */
     down_servers: list(
       z.looseObject({
         task_id: z.string().regex(/^\d{1,16}$/),
-        starts: z.int(),
+        ends: z.int(),
         fault: z.string().max(LIMITS.idBytesMax),
       }),
       LIMITS.downServersMax,

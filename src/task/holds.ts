@@ -86,11 +86,11 @@ export function planNextRetry(
   return atUnixMs < deadlineUnixMs ? { max: retries.max, failedOn, atUnixMs } : undefined
 }
 
-export function beginRestartPause(recorder: TaskRecorder, { ranMs = 0 }: Outcome): void {
+export function beginRestartPause(recorder: TaskRecorder, after: Outcome): void {
   const [min, max] = [LIMITS.restartPauseMsMin, LIMITS.restartPauseMsMax]
   const last = recorder.record.restartPause
-  const ms = last === undefined || ranMs >= max ? min : Math.min(2 * last.ms, max)
-  recorder.update({ restartPause: { ms, untilUnixMs: unixMs(recorder.now.wall + ms) } })
+  const ms = last === undefined || (after.ranMs ?? 0) >= max ? min : Math.min(2 * last.ms, max)
+  recorder.update({ restartPause: { ms, untilUnixMs: unixMs(recorder.now.wall + ms), after } })
 }
 
 function endPauseIfDue(recorder: TaskRecorder): boolean {
@@ -98,7 +98,8 @@ function endPauseIfDue(recorder: TaskRecorder): boolean {
   const until = retries?.atUnixMs ?? restartPause?.untilUnixMs
   if (until === undefined || recorder.now.wall < until) return false
   if (retries !== undefined) recorder.update({ retries: { max: retries.max, failedOn: retries.failedOn } })
-  if (restartPause !== undefined) recorder.update({ restartPause: { ms: restartPause.ms } })
+  if (restartPause !== undefined)
+    recorder.update({ restartPause: { ...restartPause, untilUnixMs: undefined } })
   return true
 }
 

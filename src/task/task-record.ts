@@ -221,8 +221,10 @@ const recordSchema = z.object({
   retries: z
     .object({ max: z.number(), failedOn: z.array(branded<PeerId>()), atUnixMs: unixMs.optional() })
     .optional(),
-  /** For `--restart always`: the length of the last pause, and its end while it lasts. */
-  restartPause: z.object({ ms: z.number(), untilUnixMs: unixMs.optional() }).optional(),
+  /** For `--restart always`: the length of the last pause, its end while it lasts, and the outcome that caused it. */
+  restartPause: z
+    .object({ ms: z.number(), untilUnixMs: unixMs.optional(), after: executionOutcomeSchema.optional() })
+    .optional(),
   /** The dependencies that have not ended yet. */
   after: dependenciesSchema,
   /** All tasks that `--after` has named, for this task or the one that it repeats. */

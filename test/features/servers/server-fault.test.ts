@@ -1,15 +1,18 @@
 import { expect, test } from 'vitest'
+import { type LeaseId, nodeId } from '../../../src/base/index.ts'
 import { findServerFault } from '../../../src/features/servers/node/server-fault.ts'
 import type { TaskRecord } from '../../../src/task/index.ts'
+import { exited, granted, restarted, result, SubmitterScript, started, WORKER } from '../../task/support.ts'
+
+const demand = { resources: { extra: { restart: 'always' } } }
 
 /** A server whose last change of state was at time 0. */
 const server = (state: string, pauseMs: number, more: object = {}, ranMs = 100) =>
   ({
     state,
     starts: 3,
-    demand: { resources: { extra: { restart: 'always' } } },
-    restartPause: { ms: pauseMs },
-    earlier: [{ outcome: { cause: 'exited', exitCode: 1, ranMs } }],
+    demand,
+    restartPause: { ms: pauseMs, after: { ...exited(1), ranMs } },
     history: [
       { state: 'running', atUnixMs: -1000 },
       { state, atUnixMs: 0 },
@@ -32,6 +35,29 @@ test.each([
   ['a long wait', server('queued', 1000), 200_000, 'waits to start again'],
 ])('%s', (_, record, now, fault) => {
   expect(findServerFault(record, now, false)).toBe(fault)
+})
+
+test('a crash loop lasts through every step of the next starts, also in the journal', () => {
+  const script = new SubmitterScript({ on: 'worker', attached: false, mayBind: true, demand })
+  script.do({ type: 'submitted' })
+  const faultsDuringStart = (lease: LeaseId) =>
+    [
+      () => script.do({ type: 'placed', peer: WORKER, nodeId: nodeId('worker'), reason: 'requested_node' }),
+      () => script.do({ ...granted(lease), binding: { cause: 'named_node' } }),
+      () => script.say(WORKER, started(lease)),
+      () => script.say(WORKER, result(lease, exited(1), 1)),
+      () => script.do({ type: 'must-wait', reason: 'restart_pause', detail: '' }),
+      () => {
+        script.now += script.task.record.restartPause?.ms ?? 0
+        script.do({ type: 'hold-checked' })
+      },
+    ].map((step) => {
+      step()
+      return findServerFault(script.task.record, script.now, false)
+    })
+  const faults = [1, 2, 3, 4, 5].map((lease) => [...new Set(faultsDuringStart(lease as LeaseId))])
+  expect(faults).toEqual([[undefined], [undefined], [undefined, LOOP], [LOOP], [LOOP]])
+  expect(findServerFault(restarted(script).task.record, script.now, false)).toBe(LOOP)
 })
 
 test('a laptop does not miss a server that it has left at home', () => {

@@ -14,7 +14,8 @@ import { findServerFault } from './server-fault.ts'
 type DownServer = NonNullable<NodeRecord['down_servers']>[number]
 
 interface Details {
-  readonly starts: number
+  /** The error line is read again after each end. At a start, the last line of output would be no error. */
+  readonly ends: number
   readonly name?: string
   readonly node?: NodeId | undefined
   readonly errorLine?: string | undefined
@@ -65,7 +66,8 @@ export class DownServers {
       .unfinished()
       .flatMap(({ task: { record } }) => {
         const fault = findServerFault(record, clock.wall(), mayBeAway)
-        return fault === undefined ? [] : { task_id: record.taskId, starts: record.starts, fault }
+        const ends = record.starts - Number(record.state === 'running')
+        return fault === undefined ? [] : { task_id: record.taskId, ends, fault }
       })
       .slice(0, LIMITS.downServersMax)
   }
@@ -80,8 +82,7 @@ export class DownServers {
     if (JSON.stringify(before) !== JSON.stringify(now)) this.host.node.membership.refreshRecord()
     const all = this.all()
     for (const id of this.details.keys()) if (!all.some((one) => one.task_id === id)) this.details.delete(id)
-    for (const one of all)
-      if (this.details.get(one.task_id)?.starts !== one.starts) void this.readDetails(one)
+    for (const one of all) if (this.details.get(one.task_id)?.ends !== one.ends) void this.readDetails(one)
   }
 
   private record(type: 'task:server_down' | 'task:server_up', { task_id: taskId, fault }: DownServer): void {
@@ -93,13 +94,13 @@ export class DownServers {
     events.record({ kind: 'task', type, node: on as NodeId, detail })
   }
 
-  private async readDetails({ task_id: id, starts }: DownServer): Promise<void> {
-    this.details.set(id, { ...this.details.get(id), starts })
+  private async readDetails({ task_id: id, ends }: DownServer): Promise<void> {
+    this.details.set(id, { ...this.details.get(id), ends })
     const control = this.host.control.as('node', { ...CORE_CALLS, ...ANYWHERE_CALLS })
     const task = await control.task(id as TaskId).catch(() => undefined)
     if (task === undefined) return
     const { cause } = await readTaskFailure(control, task, task.reason === 'restart_pause' || !!task.restarts)
     const node = task.node ?? (task.queuedFor as NodeId | undefined)
-    this.details.set(id, { starts, name: nameOfTask(task), node, errorLine: cause?.trim() })
+    this.details.set(id, { ends, name: nameOfTask(task), node, errorLine: cause?.trim() })
   }
 }

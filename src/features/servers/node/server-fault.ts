@@ -6,9 +6,9 @@ import { hasEndlessAttempts, isFinal, type TaskRecord } from '../../../task/inde
  * @param mayBeAway this machine travels, so a worker that is out of its reach may well be running.
  */
 export function findServerFault(record: TaskRecord, now: number, mayBeAway: boolean): string | undefined {
-  const { state, attempt, earlier = [], restartPause, history, isHeld, cancelRequested } = record
+  const { state, attempt, restartPause, history, isHeld, cancelRequested } = record
   if (!hasEndlessAttempts(record) || isFinal(state) || isHeld || cancelRequested) return undefined
-  const outcome = attempt?.outcome ?? earlier.findLast((one) => one.outcome)?.outcome
+  const outcome = restartPause?.after
   const lastRun = history.findLastIndex((change) => change.state === 'running')
   const sinceMs = now - (history[state === 'running' ? lastRun : lastRun + 1]?.atUnixMs ?? now)
   const provenMs = Math.min(
