@@ -21,6 +21,7 @@ import {
   type CodedError,
   createNode,
   type EmbeddedNode,
+  type FunctionCall,
   initNode,
   silentLogger,
   TaskError,
@@ -212,7 +213,6 @@ describe('a worker that does not stop when it must', () => {
   beforeAll(() => startHome(2000))
 
   beforeEach(async () => {
-    writeFileSync(journal, '')
     at = await worker()
   })
 
@@ -220,36 +220,38 @@ describe('a worker that does not stop when it must', () => {
 
   test('a program that is blocked by a handler is killed before the task runs at home', async () => {
     const ended = once(at.child, 'exit')
-    const task = await home.submit({ function: 'blocking', input: null })
+    const task = await startAtWorker({ function: 'blocking', input: null })
     expect(await task.result).toBe('from home')
     expect(await ended).toEqual([null, 'SIGKILL'])
     expectOneAfterTheOther(at.name)
   })
 
   test('when a handler is lost with its program, the task runs at home after the end of the lease', async () => {
-    const task = await home.submit({ function: 'stubborn', input: null })
-    await vi.waitFor(() => expect(lines()).not.toEqual([]), { timeout: WAIT_MS, interval: 20 })
+    const task = await startAtWorker({ function: 'stubborn', input: null })
     at.child.kill('SIGKILL')
     expect(await task.result).toBe('from home')
     expectOneAfterTheOther(at.name)
   })
 
   test('a function whose task may not fall back fails after its execution was lost', async () => {
-    let failure: Promise<unknown> | undefined
-    // On a busy machine, the short lease can end before the function starts.
-    while (lines().length === 0) {
-      const task = await home.submit({ function: 'stubborn', input: null, fallback: 'none' })
-      const onEnd = vi.fn()
-      failure = failureOf(task.result).finally(onEnd)
-      await vi.waitUntil(() => lines().length + onEnd.mock.calls.length > 0, {
-        timeout: WAIT_MS,
-        interval: 20,
-      })
-    }
+    const task = await startAtWorker({ function: 'stubborn', input: null, fallback: 'none' })
     at.child.kill('SIGKILL')
-    expect(await failure).toMatchObject({ code: 'task.failed' })
+    expect(await failureOf(task.result)).toMatchObject({ code: 'task.failed' })
     expect(lines().filter(({ node }) => node === 'home')).toEqual([])
   })
+
+  /** Repeats the call until the worker begins it. On a busy machine, the short lease can end before that. */
+  async function startAtWorker(call: FunctionCall) {
+    for (;;) {
+      writeFileSync(journal, '')
+      const task = await home.submit(call)
+      const onEnd = vi.fn()
+      task.result.then(onEnd, onEnd)
+      const hasBegun = () => lines().some(({ node }) => node === at.name)
+      await vi.waitUntil(() => hasBegun() || onEnd.mock.calls.length > 0, { timeout: WAIT_MS, interval: 20 })
+      if (hasBegun()) return task
+    }
+  }
 
   /** After the first line from home, the worker must not write any more. */
   function expectOneAfterTheOther(name: string): void {
