@@ -13,6 +13,7 @@ const server = (state: string, pauseMs: number, more: object = {}, ranMs = 100) 
     starts: 3,
     demand,
     restartPause: { ms: pauseMs, after: { ...exited(1), ranMs } },
+    runs: [{ state: 'start', atUnixMs: state === 'running' ? 0 : -1000 }],
     history: [
       { state: 'running', atUnixMs: -1000 },
       { state, atUnixMs: 0 },
@@ -21,6 +22,7 @@ const server = (state: string, pauseMs: number, more: object = {}, ranMs = 100) 
   }) as unknown as TaskRecord
 
 const LOOP = 'keeps ending with exit code 1'
+const back = { history: [{ state: 'running', atUnixMs: 90_000, detail: 'desk is back' }] }
 const away = { attempt: { awaySinceUnixMs: 0 } }
 
 test.each([
@@ -28,6 +30,7 @@ test.each([
   ['three ends', server('queued', 4000), 1000, LOOP],
   ['the next start', server('running', 4000), 29_000, LOOP],
   ['a start that lasts', server('running', 4000), 31_000, undefined],
+  ['a start that lasts, whose machine was away', server('running', 4000, back), 91_000, undefined],
   ['a start that is not yet longer than the failed ones', server('running', 4000, {}, 60_000), 100_000, LOOP],
   ['a held server', server('queued', 4000, { isHeld: true }), 1000, undefined],
   ['a reboot', server('running', 1000, away), 60_000, undefined],

@@ -6,11 +6,12 @@ import { hasEndlessAttempts, isFinal, type TaskRecord } from '../../../task/inde
  * @param mayBeAway this machine travels, so a worker that is out of its reach may well be running.
  */
 export function findServerFault(record: TaskRecord, now: number, mayBeAway: boolean): string | undefined {
-  const { state, attempt, restartPause, history, isHeld, cancelRequested } = record
+  const { state, attempt, restartPause, history, runs, isHeld, cancelRequested } = record
   if (!hasEndlessAttempts(record) || isFinal(state) || isHeld || cancelRequested) return undefined
   const outcome = restartPause?.after
   const lastRun = history.findLastIndex((change) => change.state === 'running')
-  const sinceMs = now - (history[state === 'running' ? lastRun : lastRun + 1]?.atUnixMs ?? now)
+  const since = state === 'running' ? runs.findLast((run) => run.state === 'start') : history[lastRun + 1]
+  const sinceMs = now - (since?.atUnixMs ?? now)
   const provenMs = Math.min(
     Math.max(LIMITS.serverProvenMsMin, 2 * (outcome?.ranMs ?? 0)),
     LIMITS.restartPauseMsMax,
