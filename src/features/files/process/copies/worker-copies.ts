@@ -41,6 +41,7 @@ import type {
   SyncedWorkspace,
   WorkspaceSyncRequest,
 } from '../operations.ts'
+import { KeyedSerialQueue } from '../serial-queue.ts'
 import { buildCheckpointTree } from '../store/checkpoints.ts'
 import { copyTree } from '../transfer/copy.ts'
 import type { Greeting } from '../transfer/opening.ts'
@@ -84,6 +85,7 @@ export class WorkerCopies {
   private readonly barriers = new Map<string, WriteBarrier>()
   private readonly syncs = new WeakMap<FolderCopyIndex, RunningCopySync>()
   private readonly recent = new RecentResults()
+  private readonly collecting = new KeyedSerialQueue()
   /** The executions that have sent their hello through the nodes, and wait for the reply. */
   private readonly greetings = new Map<string, Greeting>()
 
@@ -231,7 +233,13 @@ export class WorkerCopies {
     return null
   }
 
-  async collect(request: FilesOpRequest<'collect'>): Promise<CollectedResults> {
+  /** The members of a shared copy take turns, or each of the last two could leave the results to the other. */
+  collect(request: FilesOpRequest<'collect'>): Promise<CollectedResults> {
+    const { place = request.execution } = this.workspaces.of(request.execution) ?? {}
+    return this.collecting.run(place, () => this.collectInTurn(request))
+  }
+
+  private async collectInTurn(request: FilesOpRequest<'collect'>): Promise<CollectedResults> {
     const { execution, keptMs = LIMITS.resultsKeptMs, isInterrupted, hasCheckpoints } = request
     const server = this.workspaces.ofServer(execution)
     if (server !== undefined) return this.leaveServerCopy(server, execution)
