@@ -13,6 +13,7 @@ export const RELEASES: readonly Release[] = [
   { version: '0.2.0', commit: '7f633e348ae94ecd3cb24e6bff7d91fdb55ef292' },
   { version: '0.3.0', commit: 'b1bee8bb67212e4d41a291f890433096edda4380' },
   { version: '0.4.0', commit: 'df3f8463f30a8a4f6647594b0669bd0994fdc705' },
+  { version: '0.5.0', commit: '4473f9cfd9da0b93659ef97a54fdc87ef32f2205' },
 ]
 
 /** Version 0.1 has no features, no own keys and no expulsions, and stores neither schedules nor files nor the state of rules. */
