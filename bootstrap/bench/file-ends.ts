@@ -51,7 +51,7 @@ export class PopuliEnds implements FileEnds {
   }
 
   async remove(place: string): Promise<void> {
-    await this.target.call('forget', { execution: place })
+    await this.target.call('release', { execution: place })
     await rm(dirname(this.places.get(place) ?? ''), { recursive: true })
   }
 

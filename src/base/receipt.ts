@@ -78,6 +78,8 @@ export const downloadStateSchema = z.object({
   ...receiptSchema.shape,
   /** The small files that were downloaded, although the results as a whole are too large. */
   small: optional(receiptSchema),
+  /** The worker has not collected the results yet, so they are not counted. */
+  isUncollected: optional(z.boolean()),
   /** When this state was reached. */
   atUnixMs: optional(z.number() as unknown as z.ZodType<UnixMs, UnixMs>),
   /** Why the files have not been downloaded yet. */

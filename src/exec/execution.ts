@@ -179,6 +179,8 @@ export interface ExecutionEnd {
   readonly cause: ExitCause
   /** Whether all processes of the execution are confirmed to have exited. */
   readonly quiet: boolean
+  /** `quiet` is false only because a GPU driver has not released the processes, which have all exited. */
+  readonly isGpuHeld?: boolean
   /** The known processes of the execution, main process first. Used to check whether the GPU driver still has work for them. */
   readonly processes?: readonly ProcessIdentity[]
   /** With cause `exited`: the processes that the command left running and that were therefore killed. */

@@ -5,7 +5,6 @@ import { anywhereFeature } from './anywhere/index.ts'
 import { artifactsFeature } from './artifacts/index.ts'
 import { backupFeature } from './backup/index.ts'
 import { builtImagesFeature } from './built-images/index.ts'
-import { commitsFeature } from './commits/index.ts'
 import { dashboardFeature } from './dashboard/index.ts'
 import { doctorFeature } from './doctor/index.ts'
 import type { Feature } from './feature.ts'
@@ -37,7 +36,6 @@ export const FEATURES = [
   secretsFeature,
   filesFeature,
   samePathFeature,
-  commitsFeature,
   liveFeature,
   artifactsFeature,
   keepersFeature,

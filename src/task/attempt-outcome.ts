@@ -14,6 +14,7 @@ import {
   isMemberWithoutProgram,
   mayStartNewAttempt,
   recordMeshCausedStop,
+  waitsForDisk,
   withRestartRefusal,
 } from './beginning-again.ts'
 import type { FallbackStateHandler } from './fallback-wait.ts'
@@ -161,7 +162,10 @@ export class AttemptResultHandler {
     this.recordHowItEnded(outcome)
     if (isExemptFromAttemptLimit(recorder.record, outcome)) attempt.exemptFromLimit()
     const isAfterSleep = this.describeSleep(outcome) !== undefined
-    recordMeshCausedStop(recorder, outcome, isAfterSleep)
+    if (attempt.current.isUnbegun && waitsForDisk(recorder.record, outcome)) {
+      attempt.exemptFromLimit()
+      recorder.update({ diskErrorsOn: [...(recorder.record.diskErrorsOn ?? []), attempt.current.peer] })
+    } else recordMeshCausedStop(recorder, outcome, isAfterSleep)
     // If the attempt stopped while its files or image were still being transferred, the command never ran and can simply be placed again.
     const { work, demand } = recorder.record
     const isUnbegun =

@@ -34,6 +34,21 @@ const CONTAINER_PROBLEMS: ReadonlySet<string | undefined> = new Set([
   'files.no_same_path',
 ] satisfies ErrorCode[])
 
+const DISK_ERRORS: ReadonlySet<string | undefined> = new Set([
+  'files.disk_full',
+  'files.no_room',
+  'files.uncollected',
+  'files.unreadable',
+  'files.unwritable',
+] satisfies ErrorCode[])
+
+/** Whether the error may pass, as when another program frees a disk. */
+export const isDiskError = (code: string | undefined): boolean => DISK_ERRORS.has(code)
+
+/** Whether a disk has kept the command from starting, and the task goes on trying, preferably elsewhere. */
+export const waitsForDisk = ({ diskErrorsOn = [] }: TaskRecord, { cause, errorCode }: Outcome): boolean =>
+  cause === 'files-missing' && isDiskError(errorCode) && diskErrorsOn.length < LIMITS.taskDiskErrorsMax
+
 export const isContainerProblem = (outcome: Outcome | undefined): boolean =>
   outcome?.cause === 'spawn-failed' && CONTAINER_PROBLEMS.has(outcome.errorCode)
 

@@ -12,7 +12,7 @@ import type { TaskRecorder } from './task-recorder.ts'
 /** Moves the newest attempt to `earlier`, unless it can deliver no more output or files. */
 export function archiveAttempt(recorder: TaskRecorder): void {
   const { attempt, earlier = [] } = recorder.record
-  if (attempt?.number === undefined || attempt.isUnbegun === true) return
+  if (attempt?.number === undefined || (attempt.isUnbegun === true && !attempt.outcome?.files)) return
   const { number, peer, nodeId, leaseId, serial, outputBase, outputBytes, outcome } = attempt
   if (outcome !== undefined && (outcome.files?.files ?? 0) === 0) return
   if (earlier.some((one) => one.number === number)) return
@@ -65,10 +65,6 @@ export function recordAttemptDownload(recorder: TaskRecorder, number: number, ho
   recorder.mustWrite()
   recorder.do({ type: 'files-recorded', attempt: number })
 }
-
-/** The earlier attempts whose files are still at their workers. */
-export const listAttemptsWithUnfetchedFiles = ({ earlier = [] }: TaskRecord): readonly EarlierAttempt[] =>
-  earlier.filter(({ outcome, home }) => (outcome?.files?.files ?? 0) > 0 && home?.state !== 'home')
 
 /** Whether a task has ended without proof that all its processes have terminated. */
 export function mayBeRunning({ outcome, isAbandoned, attempt, earlier = [] }: TaskRecord): boolean {

@@ -14,13 +14,14 @@ export {
   readAttemptName,
 } from './attempt-name.ts'
 export {
+  isDiskError,
   isLastingContainerProblem,
   isMemberWithoutProgram,
   isRestartForbidden,
   RESTART_FORBIDDEN,
 } from './beginning-again.ts'
 export { BIND_CAUSES, type BindDecision, decideBindCause } from './binding.ts'
-export { listAttemptsWithUnfetchedFiles, mayBeRunning } from './earlier-attempts.ts'
+export { mayBeRunning } from './earlier-attempts.ts'
 export { buildCancelledOfferRecord, deadlineLeftMs, parseOfferEnvelope } from './envelope.ts'
 export { readGraceMs } from './grace.ts'
 export {
@@ -44,8 +45,11 @@ export {
   type ImagePullProgress,
   isTaskEndingCause,
   type Outcome,
+  type ResultSummary,
+  resultSummarySchema,
   type TaskMessage,
   type TaskOfferEnvelope,
+  UNCOLLECTED_RESULTS,
 } from './messages.ts'
 export { needsNewPlacement } from './newest-attempt.ts'
 export type { InterruptionExplainer, WorkerEffect, WorkerEvent } from './offer-events.ts'

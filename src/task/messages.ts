@@ -197,6 +197,31 @@ export const usageSchema = z.object({
 })
 export type Usage = z.output<typeof usageSchema>
 
+export const resultSummarySchema = z.object({
+  files: count,
+  bytes: count,
+  deleted: count,
+  /** Additive: the worker could not collect the results yet, and the counts mean nothing. */
+  isUncollected: z.literal(true).optional(),
+  /** `folders`: the number of new empty folders. `stays`: paths that remain in the worker's copy, each with the reason. */
+  folders: count.optional(),
+  /** The results have a git bundle. `head`: it moves the branch that was checked out. */
+  commits: z.enum(['refs', 'head']).optional(),
+  stays: z
+    .array(
+      z.object({
+        path: z.string().max(LIMITS.copyPathCharsMax),
+        because: z.string().max(LIMITS.idBytesMax),
+      }),
+    )
+    .max(LIMITS.placedNamesMax)
+    .optional(),
+})
+export type ResultSummary = z.output<typeof resultSummarySchema>
+
+/** Counts one file, so that no reader takes it for an empty result. That includes submitters up to version 0.5. */
+export const UNCOLLECTED_RESULTS: ResultSummary = { files: 1, bytes: 0, deleted: 0, isUncollected: true }
+
 export const executionOutcomeSchema = z.object({
   cause: endCauseSchema,
   exitCode: z.number().int().optional(),
@@ -236,26 +261,7 @@ export const executionOutcomeSchema = z.object({
   /** How long the worker was suspended or frozen shortly before the execution ended. Not in the legacy contract. */
   sleptMs: positive.optional(),
   /** Additive: the files that the command created or changed in the uploaded folder. The worker keeps them for the submitter. */
-  files: z
-    .object({
-      files: count,
-      bytes: count,
-      deleted: count,
-      /** `folders`: the number of new empty folders. `stays`: paths that remain in the worker's copy, each with the reason. */
-      folders: count.optional(),
-      /** The results have a git bundle. `head`: it moves the branch that was checked out. */
-      commits: z.enum(['refs', 'head']).optional(),
-      stays: z
-        .array(
-          z.object({
-            path: z.string().max(LIMITS.copyPathCharsMax),
-            because: z.string().max(LIMITS.idBytesMax),
-          }),
-        )
-        .max(LIMITS.placedNamesMax)
-        .optional(),
-    })
-    .optional(),
+  files: resultSummarySchema.optional(),
 })
 export type Outcome = z.output<typeof executionOutcomeSchema>
 

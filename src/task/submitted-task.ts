@@ -169,6 +169,7 @@ export class SubmittedTask {
       case 'round-reported':
       case 'round-ended':
         return onGroupRoundEvent(this.recorder, event, (why) => this.place(why))
+      case 'files-collected':
       case 'files-home':
       case 'folder-updated':
         return undefined
@@ -555,7 +556,9 @@ export class SubmittedTask {
   private afterEnd(event: SubmitterEvent): void {
     if (event.type === 'lease-granted') this.recorder.do({ type: 'take-back-lease', leaseId: event.leaseId })
     if (event.type === 'message') handleStaleAttemptMessage(this.recorder, event.from, event.message)
-    const { folder } = this.record
+    const { folder, outcome } = this.record
+    if (event.type === 'files-collected' && outcome !== undefined)
+      this.recorder.update({ outcome: { ...outcome, files: event.files } })
     if (event.type === 'files-home' && folder !== undefined) {
       this.recorder.update({ folder: { ...folder, home: event.home } })
       this.recorder.mustWrite()

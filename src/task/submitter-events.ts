@@ -5,7 +5,14 @@ import type { AttemptName } from './attempt-name.ts'
 import type { BindCause, BindDecision } from './binding.ts'
 import type { GroupRendezvous } from './group-messages.ts'
 import type { GrantedLease, LeaseTerms } from './lease-start.ts'
-import type { FilesProgress, ImagePullProgress, TaskMessage, TaskMessageOf, Usage } from './messages.ts'
+import type {
+  FilesProgress,
+  ImagePullProgress,
+  ResultSummary,
+  TaskMessage,
+  TaskMessageOf,
+  Usage,
+} from './messages.ts'
 import type { Attempt, DownloadState, EarlierAttempt, TaskHistoryEntry, TaskRecord } from './task-record.ts'
 
 /** The time of an event on two clocks: the wall clock for the task's history, and the boot clock for lease expiry. */
@@ -106,6 +113,8 @@ export type SubmitterEvent =
     }
   /** A download of result files has finished, failed or been skipped, as `home` says. `attempt` is set for an earlier attempt's files. */
   | { readonly type: 'files-home'; readonly home: DownloadState; readonly attempt?: number | undefined }
+  /** The worker has collected the results that the outcome calls uncollected. */
+  | { readonly type: 'files-collected'; readonly files: ResultSummary }
   /** The submitting node was restarted. `outputEnd`: where the log of the task ends on disk. */
   | { readonly type: 'recovered'; readonly outputEnd: number }
 

@@ -44,10 +44,19 @@ export function addMemberDownload(
   const small = before?.small ? undefined : home.small
   const came = home.state === 'home' ? home : small && { ...small, state: 'home' as const }
   const at = home.state === 'home' ? (folder.unfetched?.node ?? node) : node
+  const isUncollected = home.isUncollected ?? folder.unfetched?.isUncollected
   return {
     ...folder,
     unfetched:
-      sum('files') === 0 ? undefined : { node: at, files: sum('files'), bytes: sum('bytes'), expected },
+      sum('files') === 0
+        ? undefined
+        : {
+            node: at,
+            files: sum('files'),
+            bytes: sum('bytes'),
+            expected,
+            ...(isUncollected && { isUncollected }),
+          },
     ...(came && { home: folder.home === undefined ? came : mergeDownloadStates(folder.home, came) }),
   }
 }
@@ -56,9 +65,9 @@ export function addMemberDownload(
 export function findInterruptedFiles({ state, outcome, earlier = [] }: TaskRecord): Folder['unfetched'] {
   if (!isFinal(state) || outcome?.files !== undefined) return undefined
   const last = earlier.findLast((one) => one.outcome?.files !== undefined)
-  const { files = 0, bytes = 0 } = last?.outcome?.files ?? {}
+  const { files = 0, bytes = 0, isUncollected } = last?.outcome?.files ?? {}
   if (last === undefined || files === 0 || last.home?.state === 'home') return undefined
-  return { node: last.nodeId, files, bytes, expected: 0 }
+  return { node: last.nodeId, files, bytes, expected: 0, ...(isUncollected && { isUncollected }) }
 }
 
 /**
@@ -78,7 +87,7 @@ export function addInterruptedMember(
     Math.max(0, (unfetched?.[what] ?? 0) + (is?.[what] ?? 0) - (was?.[what] ?? 0))
   const known = sum('files') === 0 ? undefined : (unfetched ?? is)
   return {
-    unfetched: known && { ...known, files: sum('files'), bytes: sum('bytes') },
+    unfetched: known && { ...is, ...known, files: sum('files'), bytes: sum('bytes') },
     checkpoint:
       own && placed
         ? { ...own, home: checkpoint?.home ? mergeDownloadStates(checkpoint.home, placed) : placed }

@@ -116,7 +116,13 @@ const folderSchema = z.object({
   warningCodes: z.array(z.string()).readonly().optional(),
   /** For an array: member results that are still on their workers. `expected` counts the members whose results will download automatically. */
   unfetched: z
-    .object({ node: branded<NodeId>(), files: z.number(), bytes: z.number(), expected: z.number() })
+    .object({
+      node: branded<NodeId>(),
+      files: z.number(),
+      bytes: z.number(),
+      expected: z.number(),
+      isUncollected: z.boolean().optional(),
+    })
     .optional(),
   /** The id of the folder snapshot to use. Set for a task that runs one process of a pool. */
   snapshot: branded<TaskId>().optional(),
@@ -273,6 +279,8 @@ const recordSchema = z.object({
   declined: z.number().optional(),
   /** The end cause of each attempt that the mesh itself stopped, such as a lost lease. Repeats of one cause prevent further restarts. */
   stops: z.array(endCauseSchema).default([]),
+  /** The worker of each attempt that could not start because of a disk. */
+  diskErrorsOn: z.array(branded<PeerId>()).optional(),
   /** Bytes of standard input that a command has read. Input cannot be replayed, so a task that has read any is not restarted. */
   inputRead: z.number().optional(),
   refusedBy: z.array(branded<PeerId>()),

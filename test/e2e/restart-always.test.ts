@@ -1,4 +1,5 @@
 /** `--restart always` on real nodes. The tasks are typed on a laptop, and kept by another machine. */
+
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { globSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
@@ -7,6 +8,7 @@ import { join } from 'node:path'
 import { json } from 'node:stream/consumers'
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
 import { PYTHON } from '../../bootstrap/python/environment.ts'
+import { readCopyState } from '../../src/features/files/process/copies/state-file.ts'
 import { untilConnected, untilTask } from './support/conditions.ts'
 import { TestMesh, typedIn } from './support/mesh.ts'
 
@@ -29,7 +31,10 @@ beforeEach(async () => {
 })
 
 const read = (name: string) => readFileSync(join(project, name), 'utf8')
-const heldCopies = () => globSync(join(mesh.get('desk').dataDir, 'files/workspaces/*/.populi/execution'))
+const heldCopies = () =>
+  globSync(join(mesh.get('desk').dataDir, 'files/workspaces/*/.populi/state')).flatMap(
+    (file) => readCopyState(file)?.holders,
+  )
 
 async function populi(...args: string[]): Promise<string> {
   const { code, out, err } = await typedIn(project, mesh.get('laptop'), args)

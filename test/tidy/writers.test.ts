@@ -12,8 +12,6 @@ const UNSYNCED: Readonly<Record<string, string>> = {
   'src/exec/containers/wrappers.ts': 'a script that differs is written again',
   'src/exec/delegation.ts': 'it writes to the kernel',
   'src/exec/journal.ts': 'the processes that it names end with the power',
-  'src/features/commits/node/bundle.ts': 'the bundle is synced with the other results',
-  'src/features/commits/node/index.ts': 'without the list of refs, the bundle only has more of them',
   'src/features/doctor/cli/self-test/index.ts': 'the input of a test, in a temporary folder',
   'src/features/same-path/node/builds.ts': 'a build folder is a cache',
   'src/features/same-path/node/mounts.ts': 'each attempt writes its files again',

@@ -2,6 +2,12 @@ import { type ErrorEntry, entry } from '../error-entry.ts'
 
 /** The part of the error registry about the files that tasks upload and download. */
 export const FILE_TRANSFER_ERRORS = {
+  'files.uncollected': entry(
+    'the worker could not collect the results yet: {reason}',
+    503,
+    5,
+    'it keeps them and tries again; `populi files TASK --get` downloads them as they are, and `--delete` instead discards them',
+  ),
   'files.process_lost': entry(
     'the process that moves files has ended',
     503,

@@ -149,6 +149,12 @@ export const FILES_LIMITS = {
   sentFolderUnknownMsMax: 24 * 3_600_000,
   /** A checkpoint is complete when nothing has changed it for this long: programs write one in seconds, without a pause. */
   checkpointSettledMs: 10_000,
+  /** How far apart two polls must have seen a checkpoint file unchanged: a little less than their interval. Until then it is not fetched. */
+  checkpointObservedMs: 4000,
+  /** The file to which the versions of a copy's record are appended: some hundred versions. Above the limit, only the newest one is kept. */
+  copyStateFileBytesMax: 65_536,
+  /** The space that a worker holds back for a full disk: enough to collect about 2,000 folders or 100,000 files. Larger results stay in their copy until space is freed. */
+  diskReserveBytes: 8 * MiB,
   /** How long a stopping worker waits for a submitter to fetch the last checkpoint: about 3 GiB on a gigabit network. After it, another machine begins with the checkpoint before. */
   lastCheckpointMsMax: 30_000,
   /** Files and folders directly in the folder of the checkpoints. Those above the limit are not transferred until others are deleted. */

@@ -98,6 +98,7 @@ const LOST_ATTRIBUTES = {
 }
 const STAY_CAUSES: Readonly<Record<string, string>> = {
   too_deep: 'its folders are nested too deeply',
+  git_failed: 'git could not read its new commits there, and the next task replaces it',
   outside: 'it lies outside of the folder, and is deleted with the copy',
   recent: 'a checkpoint of the last seconds, which may be incomplete, comes only with `--get`',
 }

@@ -14,6 +14,7 @@ import { ago, duration, formatMilliseconds } from './time.ts'
 interface Size {
   readonly files: number
   readonly bytes: number
+  readonly isUncollected?: boolean | undefined
 }
 
 const count = (files: number): string => (files === 1 ? '1 file' : `${files} files`)
@@ -23,8 +24,8 @@ export const formatTruncatedList = (paths: readonly string[], total = paths.leng
   printable(formatFirstFew(paths, total))
 
 /** Such as `3 files (1.2 GB)`. */
-export const formatFileCountAndSize = ({ files, bytes }: Size): string =>
-  `${count(files)} (${formatSize(bytes)})`
+export const formatFileCountAndSize = ({ files, bytes, isUncollected }: Size): string =>
+  isUncollected ? 'files (not counted yet)' : `${count(files)} (${formatSize(bytes)})`
 
 /**
  * Describes the uploaded and the excluded files, so that nobody has to guess why a file is missing on the worker.

@@ -88,6 +88,8 @@ export const storedFilesViewSchema = z.lazy(() =>
         ...size,
         ageMs: count,
         leftMs: count,
+        /** Further files are still in the copy of their folder. */
+        isUncollected: optional(z.boolean()),
         /** The folder with these results on that machine. Absent before version 0.4. */
         path: optional(text),
       }),

@@ -173,6 +173,16 @@ export class TaskArrayDriver {
       this.members.add(member)
       if (this.record.cancelRequested && !member.task.record.cancelRequested) member.cancel()
       await member.home()
+      const { resultDownload } = member
+      while (
+        resultDownload.sharedAttempts.length > 0 &&
+        !this.record.cancelRequested &&
+        (await resultDownload.getShared())
+      )
+        await Promise.race([
+          this.array.nextChange(),
+          new Promise<void>((resolve) => this.context.resultDownloads().later(resolve)),
+        ])
       this.members.delete(member)
       this.recordDuration(member.task.record)
       this.warnIfRestartedInSharedCopy(member.task.record)

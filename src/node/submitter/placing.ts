@@ -73,13 +73,14 @@ export function buildPlacementTask(about: PlacementFields): PlacementTask {
 
 /** Adds the nodes where the task has failed to the policy's exclusions, if another remote node is free. The machine may have caused the failure. */
 export function excludeFailedNodes(
-  { retries }: Pick<TaskRecord, 'retries'>,
+  { retries, diskErrorsOn = [] }: Pick<TaskRecord, 'retries' | 'diskErrorsOn'>,
   task: PlacementTask,
   candidates: readonly Candidate[],
   policy: PlacementPolicy,
 ): PlacementPolicy {
-  if (retries === undefined || retries.failedOn.length === 0) return policy
-  const avoiding = { ...policy, exclude: new Set([...policy.exclude, ...retries.failedOn]) }
+  const failedOn = [...(retries?.failedOn ?? []), ...diskErrorsOn]
+  if (failedOn.length === 0) return policy
+  const avoiding = { ...policy, exclude: new Set([...policy.exclude, ...failedOn]) }
   const { surface } = choosePlacement(task, candidates, avoiding)
   return surface === 'none' || surface === 'local' ? policy : avoiding
 }

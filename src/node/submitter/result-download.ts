@@ -19,7 +19,7 @@ import {
   type FilesProgress,
   hasEndlessAttempts,
   isFinal,
-  listAttemptsWithUnfetchedFiles,
+  type ResultSummary,
   type TaskRecord,
   uploadedFolderOf,
 } from '../../task/index.ts'
@@ -31,6 +31,7 @@ interface ResultDownloadInit {
   readonly report: (progress: FilesProgress) => void
   /** Called after each download, successful or not. @param attempt set if the files belong to an earlier attempt. */
   readonly told: (home: DownloadState, attempt?: number) => void
+  readonly onCollected: (files: ResultSummary) => void
   readonly onCheckpoint: (change: Pick<NonNullable<TaskRecord['folder']>, 'checkpoint'>) => void
 }
 
@@ -47,6 +48,11 @@ const hasUncountedFiles = (record: TaskRecord): boolean =>
 
 /** The data of a server with a key never waits for a download: it stays on its machine, and a download is a copy. */
 const keepsData = ({ demand }: TaskRecord): boolean => serverKeyOf(demand.resources) !== undefined
+
+const mayHaveFiles = ({ outcome, home }: EarlierAttempt): boolean =>
+  home === undefined && (outcome === undefined || (outcome.files?.files ?? 0) > 0)
+
+const isOutOfReach = (code: string): boolean => code.startsWith('net.') || code === 'operation.timeout'
 
 export class ResultDownload {
   private readonly init: ResultDownloadInit
@@ -70,14 +76,19 @@ export class ResultDownload {
   get sharedAttempts(): readonly EarlierAttempt[] {
     const { work, earlier = [] } = this.init.record()
     if (uploadedFolderOf(work)?.shared === undefined) return []
-    return earlier.filter(
-      ({ outcome, home }) => home === undefined && (outcome === undefined || outcome.files?.files),
-    )
+    return earlier.filter(mayHaveFiles)
   }
 
-  /** Downloads the files of `sharedAttempts`. Attempts whose download fails stay in that list. */
-  async getShared(): Promise<void> {
-    for (const { number } of this.sharedAttempts) await this.get(number).catch(() => undefined)
+  /** Downloads the files of `sharedAttempts`. Attempts whose download fails stay in that list. @returns whether a reachable worker still has some. */
+  async getShared(): Promise<boolean> {
+    let isPending = false
+    for (const { number } of this.sharedAttempts)
+      await this.getEarlier(number).catch((thrown: unknown) => {
+        const { code } = toCodedError(thrown)
+        if (code === 'files.forgotten') this.init.told(buildDownloadState({ state: 'home' }), number)
+        else isPending ||= !isOutOfReach(code)
+      })
+    return isPending
   }
 
   /** Runs the automatic downloads after the task has ended. A failure is stored in the task's record. */
@@ -122,11 +133,13 @@ export class ResultDownload {
     this.init.context.resultDownloads().listCheckpoints(folder, taskId)
 
   /** Downloads the result files; resolves on success or failure. @param isAsked also download files that stay on the worker unless a user asks. */
-  try(isAsked = false): Promise<void> {
+  async try(isAsked = false): Promise<void> {
+    // A download that nobody has asked for may take only the small files.
+    while (isAsked && this.trying !== undefined) await this.trying
     this.trying ??= this.bring(isAsked).finally(() => {
       this.trying = undefined
     })
-    return this.trying
+    await this.trying
   }
 
   /**
@@ -145,7 +158,10 @@ export class ResultDownload {
     if (meant === undefined) return await this.getUnreported(attempt)
     if (meant !== 'result') await this.getEarlier(meant.number)
     else if (folder?.home?.state !== 'home') await this.try(true)
-    return undefined
+    // The copy can be read even while nothing can be written there.
+    const isInCopy =
+      meant === 'result' && this.init.record().folder?.home?.error?.code === 'files.uncollected'
+    return isInCopy ? await this.soFar() : undefined
   }
 
   /** Downloads from the last attempt of a task that has ended without a report from its worker, if that worker answers now. */
@@ -188,22 +204,17 @@ export class ResultDownload {
   }
 
   /** Downloads from an attempt without an outcome: a worker that crashed right after the start never reports, but still has the files. */
-  private getSilent(attempt: number | undefined): Promise<boolean> {
-    const { context, record, report, told } = this.init
-    return this.enqueue(async () => {
-      const silent = this.findUnreported(attempt)
-      if (silent === undefined) return false
-      try {
-        if (silent.home === undefined)
-          told(await context.resultDownloads().bringHome(record(), report, silent), silent.number)
-        return true
-      } catch (thrown) {
-        const { code } = toCodedError(thrown)
-        if (code === 'files.forgotten' || code.startsWith('net.') || code === 'operation.timeout')
-          return false
-        throw thrown
-      }
-    })
+  private async getSilent(attempt: number | undefined): Promise<boolean> {
+    const silent = this.findUnreported(attempt)
+    if (silent === undefined) return false
+    try {
+      await this.getEarlier(silent.number)
+      return true
+    } catch (thrown) {
+      const { code } = toCodedError(thrown)
+      if (code === 'files.forgotten' || isOutOfReach(code)) return false
+      throw thrown
+    }
   }
 
   /** Gets files when no worker has reported any: already fetched checkpoints, or the files of a command whose termination was never confirmed. */
@@ -241,8 +252,8 @@ export class ResultDownload {
   private getEarlier(number: number): Promise<void> {
     const { context, record, report, told } = this.init
     return this.enqueue(async () => {
-      const earlier = listAttemptsWithUnfetchedFiles(record()).find((one) => one.number === number)
-      if (earlier !== undefined)
+      const earlier = record().earlier?.find((one) => one.number === number)
+      if (earlier !== undefined && mayHaveFiles(earlier))
         told(await context.resultDownloads().bringHome(record(), report, earlier), number)
     })
   }
@@ -263,27 +274,36 @@ export class ResultDownload {
   }
 
   private async bring(isAsked: boolean): Promise<void> {
-    const { context, record, report, told } = this.init
+    const { context, record, report, told, onCollected } = this.init
     if (record().outcome?.files === undefined && !hasUncountedFiles(record())) return
-    const { files: count = 0, bytes = 0 } = record().outcome?.files ?? {}
-    const state = chooseStateWithoutDownload(record(), isAsked)
-    if (keepsData(record()) && (state !== undefined || record().replacedBy !== undefined))
-      return told(buildDownloadState({ state: 'home' }))
-    const isTooLarge =
-      state === 'kept' && record().outcome?.files !== undefined && record().outcome?.cause !== 'cancelled'
-    if (state !== undefined && !isTooLarge) return told(buildDownloadState({ state, files: count, bytes }))
-    const left = (small = record().folder?.home?.small) => ({ files: count, bytes, ...(small && { small }) })
+    if (record().folder?.home?.state === 'home') return
+    const left = (small = record().folder?.home?.small): Partial<DownloadState> => {
+      const { files = 0, bytes = 0, isUncollected } = record().outcome?.files ?? {}
+      return { files, bytes, ...(isUncollected && { isUncollected }), ...(small && { small }) }
+    }
     const bringSmall = (): Promise<Receipt> =>
       this.enqueue(() => context.resultDownloads().bringSmall(record(), report))
+    const isReplaced = keepsData(record()) && record().replacedBy !== undefined
     try {
+      if (left().isUncollected && !isReplaced) onCollected(await context.resultDownloads().collect(record()))
+      const state = chooseStateWithoutDownload(record(), isAsked)
+      if (isReplaced || (keepsData(record()) && state !== undefined))
+        return told(buildDownloadState({ state: 'home' }))
+      const isTooLarge =
+        state === 'kept' && record().outcome?.files !== undefined && record().outcome?.cause !== 'cancelled'
+      if (state !== undefined && !isTooLarge) return told(buildDownloadState({ state, ...left() }))
       await this.placingCheckpoints?.catch(() => undefined)
       if (isTooLarge) told(buildDownloadState({ state: 'kept', ...left(await bringSmall()) }))
       else told(await this.enqueue(() => context.resultDownloads().bringHome(record(), report)))
     } catch (thrown) {
       const error = toCodedError(thrown)
-      const mayFitSome = error.code === 'files.no_room_here' && !isTooLarge && left().small === undefined
+      // The server's next task has taken its data over.
+      if (keepsData(record()) && error.code === 'files.forgotten')
+        return told(buildDownloadState({ state: 'home' }))
+      const mayFitSome = error.code === 'files.no_room_here' && left().small === undefined
       const small = mayFitSome ? await bringSmall().catch(() => undefined) : undefined
-      if (context.isStopped()) return
+      // The user may have deleted the results meanwhile.
+      if (context.isStopped() || record().folder?.home?.state === 'home') return
       told(buildDownloadState({ state: 'waiting', ...left(small), error: shapeOf(error) }))
       context.resultDownloads().later(() => {
         if (this.isExpected && !context.isStopped()) void this.try(isAsked)

@@ -143,6 +143,7 @@ export class Submission {
       record: () => this.task.record,
       report: (progress) => this.filesMoved({ way: 'home', ...progress }),
       told: (home, attempt) => this.recordHome({ ...home, atUnixMs: context.clock.wall() }, attempt),
+      onCollected: (files) => this.handle({ type: 'files-collected', files }),
       onCheckpoint: (change) => this.handle({ type: 'folder-updated', change }),
     })
     this.done = this.ended.then(() => this.home()).then(() => this.reader.settled)
@@ -198,13 +199,10 @@ export class Submission {
     const whole = partOf && this.context.find(partOf)
     const { array, folder: all } = whole?.task.record ?? {}
     const node = (earlier?.find(({ number }) => number === attempt) ?? newest)?.nodeId
-    if (
-      partOf &&
-      array &&
-      all &&
-      node &&
-      (attempt !== undefined || !array.open.includes(arrayMemberPosition(partOf, taskId)))
-    )
+    const position = partOf ? arrayMemberPosition(partOf, taskId) : 0
+    // After a restart, the array may not yet know that it has made this member.
+    const isCounted = array && position < array.next && !array.open.includes(position)
+    if (array && all && node && (attempt !== undefined || isCounted))
       whole?.handle({
         type: 'folder-updated',
         change: addMemberDownload(all, node, home, attempt === undefined ? folder?.home : undefined),

@@ -22,7 +22,7 @@ import type {
   TaskRecord,
   WorkerResourceShortage,
 } from '../../task/index.ts'
-import { attemptLabel, readAttemptName } from '../../task/index.ts'
+import { attemptLabel, type ResultSummary, readAttemptName } from '../../task/index.ts'
 import type { AuthorityClient } from '../authority/authority-client.ts'
 import type { EventRecorder } from '../events/event-sources.ts'
 import type { Rpc } from '../peers/rpc.ts'
@@ -42,6 +42,8 @@ export type FolderGitState = NonNullable<TaskRecord['folder']>['git']
 export interface ResultDownloadService {
   /** Runs `callback` after the download retry delay, unless the node stops first. */
   later(callback: () => void): void
+  /** Asks the worker for results that it has reported as uncollected. @throws CodedError `files.uncollected`, … */
+  collect(record: TaskRecord): Promise<ResultSummary>
   /** Downloads the result files. @param of an earlier attempt to use instead of the final one. @throws CodedError */
   bringHome(
     record: TaskRecord,
@@ -156,6 +158,7 @@ export function maySendTaskMessage(
 /** A stub for nodes without the `files` feature. Their tasks have no folder, so there is nothing to download. */
 export const NO_RESULT_DOWNLOADS: ResultDownloadService = {
   bringHome: async () => present<never>(undefined, 'the feature files'),
+  collect: async () => present<never>(undefined, 'the feature files'),
   bringSoFar: async () => undefined,
   bringSmall: () => Promise.resolve(EMPTY_RECEIPT),
   listCheckpoints: () => Promise.resolve([]),

@@ -4,6 +4,7 @@ import {
   cancelLatencyMs,
   commandOf,
   countArrayMembersByState,
+  type DownloadState,
   describeTaskHold,
   type EarlierAttempt,
   findInterruptedFiles,
@@ -121,7 +122,7 @@ function folderView(
     ...(after && { after }),
     ...(files?.commits && { commits: files.commits }),
     ...(files?.stays && { stays: files.stays }),
-    ...(left && { unfetched: { node: left.node, files: left.files, bytes: left.bytes } }),
+    ...(left && { unfetched: { node: left.node, ...toResultsCount(left) } }),
   }
 }
 
@@ -159,6 +160,14 @@ export function buildTaskDetailView(
   }
 }
 
+type ResultsCount = Pick<DownloadState, 'files' | 'bytes' | 'isUncollected'>
+
+const toResultsCount = ({ files, bytes, isUncollected }: ResultsCount): ResultsCount => ({
+  files,
+  bytes,
+  ...(isUncollected && { isUncollected }),
+})
+
 function earlierView({
   number: attempt,
   nodeId: node,
@@ -168,5 +177,5 @@ function earlierView({
   if (outcome === undefined) return { attempt, node }
   const { exitCode, signal, error, files } = outcome
   const end = error ?? (signal === undefined ? `exit code ${exitCode}` : `ended by ${signal}`)
-  return { attempt, node, end, exitCode, files: files && { files: files.files, bytes: files.bytes }, home }
+  return { attempt, node, end, exitCode, files: files && toResultsCount(files), home }
 }

@@ -327,8 +327,8 @@ export class AttemptExecution {
   }
 
   /** Saves the files that the command had produced before this node stopped. */
-  async recoverFiles(): Promise<Outcome['files']> {
-    return await this.files?.recover()
+  async recoverFiles(isTerminated: boolean): Promise<Outcome['files']> {
+    return await this.files?.recover(isTerminated)
   }
 
   /** Puts off the handling of the command's end. @returns false for a rank with nothing to save, whose group must hear of its end at once. */
@@ -555,9 +555,10 @@ export class AttemptExecution {
   }
 
   private notStarted(cause: Outcome['cause'], error: string, errorCode?: string): void {
-    this.files?.leave()
     this.leaveSeat(false)
-    this.init.onEnded({ cause, quiet: true, outputBytes: 0, error, errorCode })
+    const outcome = { cause, quiet: true, outputBytes: 0, error, errorCode }
+    if (this.files === undefined) this.init.onEnded(outcome)
+    else this.files.leave(outcome, this.init.onEnded)
   }
 
   private async passOn(stream: 'stdout' | 'stderr', chunk: Uint8Array): Promise<void> {
@@ -600,7 +601,7 @@ export class AttemptExecution {
     const lost = leases?.first === 'submitter-lost' ? 'submitter-lost' : watch.leaseLost
     const told: Outcome = outcome.cause === 'lease-lost' ? { ...outcome, cause: lost } : outcome
     if (this.files === undefined) this.reportAfterCleanUp(told)
-    else this.files.collect(told, (collected) => this.reportAfterCleanUp(collected), end.termUnixMs)
+    else this.files.collect(told, (collected) => this.reportAfterCleanUp(collected), end)
   }
 }
 

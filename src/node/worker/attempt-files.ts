@@ -3,14 +3,17 @@
  * provably terminated, the files that it created or changed are stored for the submitter.
  */
 import { type CodedError, isServer, toCodedError } from '../../base/index.ts'
+import type { ExecutionEnd } from '../../exec/index.ts'
+import { readProcess } from '../../os/index.ts'
 import {
   type FilesProgress,
   type OfferRecord,
   type Outcome,
   type StopCause,
+  UNCOLLECTED_RESULTS,
   uploadedFolderOf,
 } from '../../task/index.ts'
-import type { WorkerContext } from './worker-context.ts'
+import type { TaskFiles, WorkerContext } from './worker-context.ts'
 
 /** Stop causes after which the task never runs again. After other causes it may rerun elsewhere, so saving its files does not wait for disk space. */
 const FINAL_STOP_CAUSES: ReadonlySet<StopCause | 'stopped'> = new Set([
@@ -30,6 +33,8 @@ const PERMANENT_FOLDER_ERRORS: ReadonlySet<string> = new Set([
   'files.same_name',
   'files.unreadable',
 ])
+
+type End = Omit<Parameters<TaskFiles['collect']>[1], 'cause'>
 
 interface AttemptFilesInit {
   readonly context: Pick<WorkerContext, 'files' | 'logger'>
@@ -54,8 +59,7 @@ export class AttemptFiles {
   private readonly settled = Promise.withResolvers<void>()
   /** Notices about the copy that the user sees before the output of the command. */
   notices = ''
-  /** See `ExecutionEnd.termUnixMs`. */
-  private termUnixMs: number | undefined
+  private isBrought = false
   private stopped: StopCause | 'stopped' | undefined
 
   constructor(init: AttemptFilesInit) {
@@ -71,6 +75,7 @@ export class AttemptFiles {
   bring(ready: () => void, failed: (error: CodedError, isAboutTheTask: boolean) => void): void {
     const { context, record, report } = this.init
     const { signal } = this.leaving
+    this.isBrought = true
     context
       .files()
       .bring(record, report, signal)
@@ -85,14 +90,12 @@ export class AttemptFiles {
       })
   }
 
-  /** Releases the folder of an attempt whose command never started. */
-  leave(): void {
-    const { context, record } = this.init
-    this.settled.resolve()
-    context
-      .files()
-      .leave(record)
-      .catch(() => undefined)
+  /** Ends an attempt whose command never started. In a shared copy, it may have to take the results of other members. */
+  leave(outcome: Outcome, ended: (outcome: Outcome) => void): void {
+    const { work } = this.init.record
+    if (this.isBrought && work && uploadedFolderOf(work)?.shared !== undefined)
+      this.report(this.withLeftFiles(outcome, {}), ended)
+    else this.release(outcome, ended)
   }
 
   stop(cause: StopCause | 'stopped'): void {
@@ -101,22 +104,43 @@ export class AttemptFiles {
     if (!FINAL_STOP_CAUSES.has(cause)) this.unwanted.abort()
   }
 
-  /** Adds the result files to the outcome. Skipped if processes may still be writing to the folder. */
-  collect(outcome: Outcome, ended: (outcome: Outcome) => void, termUnixMs?: number): void {
-    if (this.isKeptAfter(outcome)) {
-      this.leave()
-      return ended(outcome)
-    }
-    this.termUnixMs = termUnixMs
+  /** Adds the result files to the outcome. */
+  collect(
+    outcome: Outcome,
+    ended: (outcome: Outcome) => void,
+    { termUnixMs, isGpuHeld, remaining }: Partial<ExecutionEnd> = {},
+  ): void {
+    if (this.isKeptAfter(outcome)) return this.release(outcome, ended)
+    const mayStillWrite = (): boolean => remaining?.some(({ pid }) => readProcess(pid) !== undefined) ?? true
+    const end = { termUnixMs, ...(!outcome.quiet && !isGpuHeld && { mayStillWrite }) }
     // A command that ended by itself just before a stop keeps its result.
     const isWanted =
       outcome.cause === 'exited' || this.stopped === undefined || FINAL_STOP_CAUSES.has(this.stopped)
     const isResult = isWanted && outcome.cause !== 'lease-lost'
-    const collected = isResult ? () => this.withFiles(outcome) : () => this.withLeftFiles(outcome)
-    void (outcome.quiet ? collected() : Promise.resolve(outcome)).then((told) => {
+    this.report(isResult ? this.withFiles(outcome, end) : this.withLeftFiles(outcome, end), ended)
+  }
+
+  /** Stores the files of a command that has ended while no node ran. Without a proof of its end, that waits until they are needed. */
+  async recover(isTerminated: boolean): Promise<Outcome['files']> {
+    if (isServer(this.init.record.resources)) return undefined
+    return isTerminated ? await this.collectLeftFiles({}) : UNCOLLECTED_RESULTS
+  }
+
+  private report(collected: Promise<Outcome>, ended: (outcome: Outcome) => void): void {
+    void collected.then((outcome) => {
       this.settled.resolve()
-      ended(told)
+      ended(outcome)
     })
+  }
+
+  private release(outcome: Outcome, ended: (outcome: Outcome) => void): void {
+    const { context, record } = this.init
+    this.settled.resolve()
+    context
+      .files()
+      .leave(record)
+      .catch((err: unknown) => context.logger.warn({ err }, 'the copy of a folder could not be released yet'))
+    ended(outcome)
   }
 
   /** With `--restart always`, the copy stays as it is unless it is certain that no attempt follows. */
@@ -125,45 +149,34 @@ export class AttemptFiles {
     return isServer(this.init.record.resources) && !isLast
   }
 
-  private async withFiles(outcome: Outcome): Promise<Outcome> {
+  private async withFiles(outcome: Outcome, end: End): Promise<Outcome> {
     const { context, record } = this.init
     try {
-      const files = await context
-        .files()
-        .collect(record, { ...outcome, termUnixMs: this.termUnixMs }, this.unwanted.signal)
+      const files = await context.files().collect(record, { ...outcome, ...end }, this.unwanted.signal)
       return files === undefined ? outcome : { ...outcome, files }
     } catch (thrown) {
       const error = toCodedError(thrown)
-      context.logger.error({ err: error }, 'the files of a task could not be kept')
+      context.logger.error({ err: error }, 'the files of a task are gone with its copy')
       // Fail the attempt: if the task completed without its results, it would never be rerun.
       return { ...outcome, cause: 'files-missing', error: error.message, errorCode: error.code }
     }
   }
 
-  private async withLeftFiles(outcome: Outcome): Promise<Outcome> {
-    const files = await this.recover(outcome.exitCode)
+  private async withLeftFiles(outcome: Outcome, end: End): Promise<Outcome> {
+    const files = await this.collectLeftFiles({ ...end, exitCode: outcome.exitCode })
     return files === undefined ? outcome : { ...outcome, files }
   }
 
-  /** Stores the files of an interrupted command for the user to download, and frees the folder's copy for the next command. */
-  async recover(exitCode?: number): Promise<Outcome['files']> {
+  /** Stores the files of an interrupted command for the user to download. */
+  private async collectLeftFiles(end: End): Promise<Outcome['files']> {
     const { context, record } = this.init
-    if (isServer(record.resources)) return undefined
     try {
       const files = await context
         .files()
-        .collect(
-          record,
-          { cause: 'worker-restarted', exitCode, termUnixMs: this.termUnixMs },
-          AbortSignal.abort(),
-        )
-      if (files !== undefined && files.files > 0) return files
+        .collect(record, { ...end, cause: 'worker-restarted' }, AbortSignal.abort())
+      return files?.files ? files : undefined
     } catch (thrown) {
-      context.logger.warn({ err: toCodedError(thrown) }, 'the files of an interrupted task could not be kept')
+      return toCodedError(thrown).code === 'files.forgotten' ? undefined : UNCOLLECTED_RESULTS
     }
-    const warn = (thrown: unknown): void =>
-      context.logger.warn({ err: toCodedError(thrown) }, 'the copy of a folder could not be given back')
-    await context.files().leave(record).catch(warn)
-    return undefined
   }
 }

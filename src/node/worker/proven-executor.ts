@@ -61,6 +61,6 @@ export class GpuReleaseExecutor implements Executor {
 
   private async proven(end: ExecutionEnd, { killAt }: ExecutionDeadline): Promise<ExecutionEnd> {
     const isTerminated = await this.devices.prove(end.processes ?? [], bootMs(killAt + this.proofMs))
-    return isTerminated ? end : { ...end, quiet: false }
+    return isTerminated || !end.quiet ? end : { ...end, quiet: false, isGpuHeld: true }
   }
 }

@@ -141,7 +141,7 @@ export class WorkerAttempt {
     await this.spool?.recover()
     // Recover files even if the journal shows no start: the command may have written some before its start was recorded.
     const files =
-      isTerminated && this.task.record.state !== 'new' ? await this.execution.recoverFiles() : undefined
+      this.task.record.state === 'new' ? undefined : await this.execution.recoverFiles(isTerminated)
     await this.handle({ type: 'recovered', quiet: isTerminated, outputBytes: this.output.totalBytes, files })
   }
 

@@ -130,16 +130,20 @@ export interface TaskFiles {
   /** The paths that the command must be able to write: its copy of the folder, and its setup state file. */
   foldersOf(record: OfferRecord): readonly Pick<TaskMountPath, 'path' | 'mounts'>[]
   /**
-   * Keeps the files that the command created or changed until the submitter has them. Called after all its processes have ended.
+   * Keeps the files that the command created or changed until the submitter has them.
    * @param signal stops retries, because the task may run elsewhere.
-   * @throws CodedError when a disk stays full, …
+   * @returns `UNCOLLECTED_RESULTS` if that has to be done later.
+   * @throws CodedError `files.forgotten` if the attempt has no copy.
    */
   collect(
     record: OfferRecord,
-    end: Pick<Outcome, 'cause' | 'exitCode'> & { readonly termUnixMs?: number | undefined },
+    end: Pick<Outcome, 'cause' | 'exitCode'> & {
+      readonly termUnixMs?: number | undefined
+      readonly mayStillWrite?: (() => boolean) | undefined
+    },
     signal: AbortSignal,
   ): Promise<Outcome['files']>
-  /** Called instead of `collect` when the command's result files are not wanted. */
+  /** Called instead of `collect` when the command has not started, or starts again in the same copy. */
   leave(record: OfferRecord): Promise<void>
   /** Collects the results of a task with `--restart always` that has ended, and frees its copy. */
   releaseCopy?(task: Pick<OfferRecord, 'taskId' | 'idempotencyKey'>): Promise<void>

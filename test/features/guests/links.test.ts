@@ -49,7 +49,8 @@ test('results are not put back through a link that a later command has made', ()
     stateFile: (name: string) => join(root, 'notes', name),
   }
   const files = walk(join(root, 'held')).filter((one) => one.kind === 'file')
-  expect(restoreResultsToCopy(workspace, join(root, 'held'), files)).toEqual([])
+  restoreResultsToCopy(workspace, join(root, 'held'), files)
+  expect(readdirSync(join(root, 'held/out'))).toEqual(['planted'])
   expect(readdirSync(owner)).toEqual(['node'])
 })
 

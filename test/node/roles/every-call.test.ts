@@ -100,7 +100,7 @@ describe.each(ROLES)('a machine with the role %s', (role) => {
       rpc: serving,
       transport: right,
       rights: rightsOf(role),
-      taskFiles: { checkpointsOf: reach, guestCopyOf: reach, needs: reach, unreleased: new Map() },
+      taskFiles: { checkpointsOf: reach, isRunning: reach, requireCollected: reach, deleteResults: reach },
       keeperFiles: { offered: () => new Map() },
       findTask: reach,
       catchUp: reach,

@@ -31,6 +31,7 @@ function ended(tries: (DownloadState | CodedError)[], cause: 'exited' | 'cancell
     },
     record: () => record,
     report: () => undefined,
+    onCollected: () => undefined,
     onCheckpoint: () => undefined,
     told: (home) => {
       record = { ...record, folder: { path: '/project', deletes: false, home } }
@@ -44,6 +45,12 @@ it('the files come home once', async () => {
   await Promise.all([resultDownload.try(), resultDownload.try()])
   expect(home()).toEqual(HOME)
   expect(resultDownload.isExpected).toBe(false)
+})
+
+it('`--get` downloads all files while the small ones of a large result are on their way', async () => {
+  const { resultDownload, home } = ended([HOME], 'exited', LIMITS.resultDownloadBytesMax + 1)
+  await Promise.all([resultDownload.try(), resultDownload.get()])
+  expect(home()).toEqual(HOME)
 })
 
 it('files on a worker that is away wait, and come with a later try', async () => {

@@ -3,6 +3,7 @@ import { CodedError, silentLogger } from '../../../src/base/index.ts'
 import { createAttemptFiles } from '../../../src/node/worker/attempt-files.ts'
 import { NOOP_TASK_FILES, type TaskFiles } from '../../../src/node/worker/worker-context.ts'
 import type { OfferRecord, Outcome } from '../../../src/task/index.ts'
+import { UNCOLLECTED_RESULTS } from '../../../src/task/index.ts'
 
 const RECORD = {
   work: { command: { argv: ['true'], env: {}, files: { workspace: 'w', name: 'project' } } },
@@ -43,19 +44,32 @@ it.each(['lease-lost', 'node-stopping', 'cancelled', 'timeout'] as const)(
   },
 )
 
-it('an interrupted command whose files cannot be kept gives its copy back, and keeps its cause', async () => {
+it('an interrupted command whose files cannot be collected keeps its copy and its cause', async () => {
   const { made, asked, end } = attempt({
     collect: async () => Promise.reject(new CodedError('files.process_lost')),
   })
   made.stop('node-stopping')
-  expect(await end({ ...EXITED, cause: 'cancelled' })).toEqual({ ...EXITED, cause: 'cancelled' })
-  expect(asked).toEqual(['leave'])
+  expect(await end({ ...EXITED, cause: 'cancelled' })).toEqual({
+    ...EXITED,
+    cause: 'cancelled',
+    files: UNCOLLECTED_RESULTS,
+  })
+  expect(asked).toEqual([])
 })
 
-it('a folder that may still be written to is neither collected nor given away', async () => {
-  const { asked, end } = attempt()
-  expect(await end({ ...EXITED, quiet: false })).toEqual({ ...EXITED, quiet: false })
-  expect(asked).toEqual([])
+it.each([
+  ['unknown processes', {}, true],
+  ['a living process', { remaining: [{ pid: process.pid, command: 'node', isProtected: true }] }, true],
+  ['a process that has gone', { remaining: [{ pid: 2 ** 30, command: 'node', isProtected: true }] }, false],
+  ['a late GPU driver', { isGpuHeld: true }, false],
+])('a collection waits for an end that is unproven because of %s: %j, %s', async (_, end, waits) => {
+  const { made } = attempt({
+    collect: async (_, { mayStillWrite }) => (mayStillWrite?.() ? UNCOLLECTED_RESULTS : FILES),
+  })
+  const { files } = await new Promise<Outcome>((resolve) =>
+    made.collect({ ...EXITED, quiet: false }, resolve, end),
+  )
+  expect(files).toEqual(waits ? UNCOLLECTED_RESULTS : FILES)
 })
 
 it.each([
@@ -73,8 +87,8 @@ it.each([
 })
 
 it('a command whose results are lost at the worker has not completed its task', async () => {
-  const { end } = attempt({ collect: async () => Promise.reject(new CodedError('files.process_lost')) })
-  expect(await end(EXITED)).toMatchObject({ cause: 'files-missing', errorCode: 'files.process_lost' })
+  const { end } = attempt({ collect: async () => Promise.reject(new CodedError('files.forgotten')) })
+  expect(await end(EXITED)).toMatchObject({ cause: 'files-missing', errorCode: 'files.forgotten' })
 })
 
 it('a command that ended by itself just before the worker was stopped keeps its results', async () => {

@@ -48,11 +48,12 @@ export class WorkerTaskCalls {
     const submitter = this.host.node.rpc.nameOf(record.submitter) as NodeId
     const final = finalStateOf(record)
     const command = work && commandOf(work)
-    const { files = 0, bytes = 0 } = outcome?.files ?? {}
+    const { files = 0, bytes = 0, isUncollected } = outcome?.files ?? {}
     const home = outcome?.files && {
       state: 'waiting' as const,
       files,
       bytes,
+      ...(isUncollected && { isUncollected }),
       names: [],
       beside: [],
       stayed: [],

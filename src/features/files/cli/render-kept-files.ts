@@ -35,8 +35,8 @@ export function formatKeptFiles(
       ageMs: unusedMs,
       kept: isOfServer ? 'data of a server' : isTaken ? 'in use' : 'until space is needed',
     })),
-    ...results.map(({ taskId, files, bytes, ageMs, leftMs }) => ({
-      what: `results of task ${taskId}`,
+    ...results.map(({ taskId, files, bytes, ageMs, leftMs, isUncollected }) => ({
+      what: `results of task ${taskId}${isUncollected ? ', not collected yet' : ''}`,
       files,
       bytes,
       ageMs,

@@ -1,5 +1,7 @@
 /** Merges the lines that several writers have appended to one text. */
 
+const LINE = /[^\n]*\n/g
+
 const isLines = (text: string): boolean => text.endsWith('\n') && !text.includes('\0')
 
 /**
@@ -17,8 +19,20 @@ export function mergeAppended(
 ): string | undefined {
   if (!isLines(current) || !isLines(result) || result[seenChars - 1] !== '\n') return undefined
   let found = 0
-  for (const [line] of current.matchAll(/[^\n]*\n/g))
+  for (const [line] of current.matchAll(LINE))
     if (result.startsWith(line, found)) found += line.length
     else if (found === 0) return undefined
+  if (found < seenChars) found = measureContained(current, result)
   return found < seenChars ? undefined : current + result.slice(mayOverlap ? found : seenChars)
+}
+
+/** The length of the first lines of `result` that `current` has in any order. A download that had to be repeated is logged after later ones. */
+function measureContained(current: string, result: string): number {
+  const unmatched = Map.groupBy(current.match(LINE) ?? [], String)
+  let found = 0
+  for (const [line] of result.matchAll(LINE)) {
+    if (unmatched.get(line)?.pop() === undefined) break
+    found += line.length
+  }
+  return found
 }

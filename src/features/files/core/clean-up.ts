@@ -2,7 +2,7 @@
  * Decides which kept files a node deletes. Results are deleted only when they expire. Copies of folders can be uploaded
  * again, so they are evicted when space is needed, least recently used first.
  */
-import { LIMITS } from '../../../base/index.ts'
+import { LIMITS, type TaskId } from '../../../base/index.ts'
 
 export interface CachedFolderCopy {
   readonly id: string
@@ -73,3 +73,6 @@ const sizeOf = (kept: readonly { readonly bytes: number }[]): number =>
 export const ALL_ATTEMPTS_LABEL = 'all'
 
 export const isOfAllAttempts = (resultsId: string): boolean => resultsId.split('-')[1] === ALL_ATTEMPTS_LABEL
+
+/** Extracts the task id from a results id. The rest of the results id is secret. */
+export const taskIdFromResultsId = (id: string): TaskId => (id.split('-', 1)[0] ?? '') as TaskId

@@ -12,6 +12,7 @@ export {
   freeBytesForDownload,
   freeBytesForTaskFiles,
   isOfAllAttempts,
+  taskIdFromResultsId,
 } from './clean-up.ts'
 export {
   compareFolder,
@@ -24,6 +25,17 @@ export {
   type TransferredFileStamps,
   type WantedFile,
 } from './comparison.ts'
+export {
+  type CopyDeletion,
+  type CopyEvent,
+  type CopyState,
+  copyStateSchema,
+  hasResultsInPlace,
+  mayDeleteCopy,
+  mustCollect,
+  newCopyState,
+  nextCopyState,
+} from './copy-state.ts'
 export type { Entry, FileEntry, FileStamps } from './entry.ts'
 export {
   ancestorFoldersOf,

@@ -99,17 +99,21 @@ export class CheckpointFetcher {
     const execution = resultsIdOf(record, attempt)
     const newest = lacksLiveResults(peer)
       ? await this.fetchByName(task, peer, execution)
-      : await this.sync(task, peer, { kind: 'complete', execution, below })
+      : await this.sync(record, peer, { kind: 'complete', execution, below })
     if (!newest) return
     const checkpoint = { path: `${below}/${newest}`, atUnixMs: clock.wall(), attempt: number }
     for (const one of unfinished())
       if (one.task.record.taskId === task) one.handle({ type: 'folder-updated', change: { checkpoint } })
   }
 
-  private async sync(task: string, peer: PeerId, tree: TreeRequest): Promise<string | null> {
+  private async sync(
+    { taskId: task, folder }: TaskRecord,
+    peer: PeerId,
+    tree: TreeRequest,
+  ): Promise<string | null> {
     const { from } = await requestFileTree(this.init, peer, tree)
     return await this.init.client
-      .call('syncCheckpoints', { task, from })
+      .call('syncCheckpoints', { task, from, isFirst: folder?.checkpoint === undefined })
       .finally(() => releaseFiles(this.init, peer, tree))
   }
 

@@ -33,7 +33,7 @@ import {
   uploadedFolderOf,
 } from '../../../task/index.ts'
 import { findTaskIdByName } from '../../anywhere/spec.ts'
-import { areOverlapping } from '../core/index.ts'
+import { areOverlapping, taskIdFromResultsId } from '../core/index.ts'
 import { FilesClient } from '../process/files-client.ts'
 import type { ServedTreeAccess, TransferSource } from '../process/index.ts'
 import { FILES_CALLS, type ResultsRequest } from '../spec.ts'
@@ -48,7 +48,7 @@ import { KeptFilesManager } from './kept-files-manager.ts'
 import { LastCheckpoints } from './last-checkpoints.ts'
 import { DELETE_SERVER_DATA, FILES_STREAM } from './messages.ts'
 import { handleSnapshotRequest } from './pool-snapshots.ts'
-import { resultsIdOf, taskIdFromResultsId } from './results-id.ts'
+import { resultsIdOf } from './results-id.ts'
 import { serveFiles } from './served-files.ts'
 import { ServedPaths } from './served-paths.ts'
 import { type NodeFreeSpaceLookup, SubmitterFiles } from './submitter-files.ts'
@@ -143,6 +143,8 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
   const taskFiles: WorkerFiles = new WorkerFiles({
     ...parts,
     lastCheckpoints,
+    lastingScheduler: host.scheduler,
+    isGuest: (peer) => host.hooks.one('guests')?.list().includes(peer) === true,
     makeSpace: () => kept.cleanUp(1).then(({ copies, bytes }) => copies + bytes > 0),
     onEnded: () => kept.taskEnded(),
   })

@@ -3,11 +3,11 @@
 import { type ClockSpan, type Logger, type PeerId, type TaskId, toCodedError } from '../../../base/index.ts'
 import { type EventSink, findInboundAccessError, type Scheduler } from '../../../node/index.ts'
 import type { Rpc } from '../../../node/peers/index.ts'
+import { taskIdFromResultsId } from '../core/index.ts'
 import type { FilesClient, StoredFilesListing } from '../process/index.ts'
 import type { StoredFilesRequest, StoredFilesView } from '../spec.ts'
 import { FilePeers, type FilePeersInit } from './file-peers.ts'
 import { LIST_KEPT_FILES } from './messages.ts'
-import { taskIdFromResultsId } from './results-id.ts'
 import { findWorkspaceOwner, type WorkerFiles } from './worker-files.ts'
 
 /** The first cleanup waits until the node has finished starting up. */
@@ -137,13 +137,14 @@ export class KeptFilesManager {
         const of = owner && this.nodes.nameOf(owner)
         return { name, of, files, bytes, unusedMs: since(usedUnixMs), isTaken, isOfServer }
       }),
-      results: results.map(({ execution, path, files, bytes, sinceUnixMs, leftMs }) => ({
+      results: results.map(({ execution, path, files, bytes, sinceUnixMs, leftMs, isUncollected }) => ({
         taskId: taskIdFromResultsId(execution),
         path,
         files,
         bytes,
         ageMs: since(sinceUnixMs),
         leftMs,
+        ...(isUncollected && { isUncollected }),
       })),
       roomBytes,
       ...(stored?.files && { stored }),

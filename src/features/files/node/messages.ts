@@ -9,6 +9,7 @@ import {
   type StreamKind,
 } from '../../../node/peers/index.ts'
 import { ADMIN, ALL, EXECUTING_ROLES, type Roles, SUBMITTING_ROLES } from '../../../node/roles/index.ts'
+import { resultSummarySchema } from '../../../task/index.ts'
 import { progressSchema, servedTreeAccessSchema } from '../process/index.ts'
 import { storedFilesViewSchema } from '../spec.ts'
 
@@ -139,6 +140,13 @@ export const RELEASE_FILE_TREE = peerRequest('files.release', {
   roles: ALL,
   input: treeRequest,
   output: EMPTY_OBJECT_SCHEMA,
+})
+/** Asks a worker to count results that it has reported as uncollected. Older workers report none such. */
+export const COLLECT_RESULTS = peerRequest('files.collect', {
+  roles: SUBMITTING_ROLES,
+  isIdempotent: true,
+  input: z.object({ execution: id }),
+  output: resultSummarySchema,
 })
 /** Asks a worker for the absolute location of a path in an execution's folder. */
 export const LOCATE_TASK_PATH = peerRequest('files.locate', {

@@ -1,5 +1,4 @@
 import { createHash } from 'node:crypto'
-import type { TaskId } from '../../../base/index.ts'
 import { type Demand, isServer, type Resources } from '../../../base/index.ts'
 import { type AttemptName, attemptLabel } from '../../../task/index.ts'
 import { ALL_ATTEMPTS_LABEL } from '../core/index.ts'
@@ -25,6 +24,3 @@ export function buildResultsId({ taskId, idempotencyKey }: Task, label: string):
   const proof = createHash('sha256').update(idempotencyKey).digest('base64url').slice(0, 22)
   return `${taskId}-${label}-${proof}`
 }
-
-/** Extracts the task id from a results id. The rest of the results id is secret. */
-export const taskIdFromResultsId = (id: string): TaskId => (id.split('-', 1)[0] ?? '') as TaskId

@@ -6,10 +6,12 @@ import type { Transport } from '../../../node/index.ts'
 import type { Rpc } from '../../../node/peers/index.ts'
 import type { RoleGuard } from '../../../node/roles/index.ts'
 import { isFinal, type TaskRecord } from '../../../task/index.ts'
+import { isOfAllAttempts } from '../core/index.ts'
 import type { FilesClient, FileTreeDescriptor, ServedTreeAccess } from '../process/index.ts'
 import type { KeeperFiles } from './keeper-files.ts'
 import type { LastCheckpoints } from './last-checkpoints.ts'
 import {
+  COLLECT_RESULTS,
   LIST_CHECKPOINTS,
   type PathRequest,
   RELEASE_FILE_TREE,
@@ -31,7 +33,7 @@ interface ServedFilesInit {
   readonly lastCheckpoints?: LastCheckpoints
   readonly inputs: Pick<TaskInputs, 'serve'>
   readonly keeperFiles: Pick<KeeperFiles, 'offered'>
-  readonly taskFiles: Pick<WorkerFiles, 'checkpointsOf' | 'guestCopyOf' | 'needs' | 'unreleased'>
+  readonly taskFiles: Pick<WorkerFiles, 'checkpointsOf' | 'isRunning' | 'requireCollected' | 'deleteResults'>
   /** Fetches the latest checkpoints of the previous attempt. */
   readonly catchUp: (record: TaskRecord) => Promise<void>
   /** @throws CodedError `task.unknown` */
@@ -59,20 +61,21 @@ export function serveFiles(init: ServedFilesInit): void {
     execution,
     name,
   }: Extract<TaskTree, { kind: 'checkpoint' }>): FileTreeDescriptor => {
-    const folder = taskFiles.checkpointsOf(execution)
+    const { folder, within } = taskFiles.checkpointsOf(execution) ?? {}
     if (folder === undefined) throw new CodedError('files.forgotten', { id: execution })
-    const within = taskFiles.guestCopyOf(execution)
     return { kind: 'path', path: join(folder, name), ...(within !== undefined && { within }) }
   }
-  /** Serves a tree. Missing results are collected first: a crash can leave them in the folder copy before the execution is journaled. */
-  const serve = (tree: FileTreeDescriptor): Promise<ServedTreeAccess> =>
-    client.serve(tree).catch(async (thrown: unknown) => {
-      const isUnlisted = ['files.forgotten', 'files.damaged'].includes(toCodedError(thrown).code)
-      if (tree.kind !== 'held' || !isUnlisted || taskFiles.needs().executions.includes(tree.execution))
-        throw thrown
-      await client.call('collect', { execution: tree.execution, isInterrupted: true })
+  const serve = async (tree: FileTreeDescriptor): Promise<ServedTreeAccess> => {
+    // In the copy of a command that was killed, a half-written checkpoint would look complete.
+    if (tree.kind === 'complete' && !taskFiles.isRunning(tree.execution) && !isOfAllAttempts(tree.execution))
+      await taskFiles.requireCollected(tree.execution)
+    return await client.serve(tree).catch(async (thrown: unknown) => {
+      if (tree.kind !== 'held' || toCodedError(thrown).code !== 'files.uncollected') throw thrown
+      await taskFiles.requireCollected(tree.execution)
       return client.serve(tree)
     })
+  }
+  rpc.handle(COLLECT_RESULTS, ({ execution }) => taskFiles.requireCollected(execution))
   rpc.handle(SERVE_FILE_TREE, async ({ hello, ...tree }, from) => {
     refuseRole(from, tree.kind === 'path' && paths.isGiven(from, tree) ? 'given path' : tree.kind)
     if (tree.kind === 'path') return paths.serve(from, tree)
@@ -90,7 +93,7 @@ export function serveFiles(init: ServedFilesInit): void {
   })
 
   rpc.handle(LIST_CHECKPOINTS, async ({ execution }) => {
-    const folder = taskFiles.checkpointsOf(execution)
+    const folder = taskFiles.checkpointsOf(execution)?.folder
     return { settled: folder === undefined ? [] : await client.call('settled', { folder }) }
   })
 
@@ -109,9 +112,8 @@ export function serveFiles(init: ServedFilesInit): void {
       })
     if (id !== undefined) await client.stopServing(id)
     if (tree.kind === 'complete') init.lastCheckpoints?.onReleased(tree.execution)
-    if (tree.kind === 'held') taskFiles.unreleased.delete(tree.execution)
     // Only results are deleted on release. The record of an uploaded folder is still needed to download the task's results.
-    if (tree.kind === 'held') await client.call('forget', { execution: tree.execution, isHome: tree.isHome })
+    if (tree.kind === 'held') await taskFiles.deleteResults(tree.execution, tree.isHome === true)
     return {}
   })
 }

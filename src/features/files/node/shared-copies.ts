@@ -80,17 +80,15 @@ export class SharedCopies {
     for (const other of this.of(member.array)) other.onSuccessor?.()
   }
 
-  /** Leaves the shared copy once all array members in it have started. One that never starts reports no results, so it must not leave last. */
+  /** Leaves the shared copy once all array members in it have started. A submitter up to version 0.5 takes no results from one that never starts. */
   async leave<Result>(record: OfferRecord, collect: () => Promise<Result>): Promise<Result> {
     const member = this.members.get(executionIdOf(record))
-    if (member === undefined) return collect()
+    if (member?.hasStarted !== true) return collect().finally(() => this.forget(record))
     const { array } = member
     await this.awaitSuccessor(member)
     return this.turns.run(array, async () => {
       while (this.of(array).some(({ hasStarted }) => !hasStarted)) await sleep(this.init.scheduler, POLL_MS)
-      const collected = await collect()
-      this.forget(record)
-      return collected
+      return await collect().finally(() => this.forget(record))
     })
   }
 

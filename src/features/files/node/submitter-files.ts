@@ -33,8 +33,10 @@ import {
   attemptLabel,
   type DownloadState,
   type EarlierAttempt,
+  isDiskError,
   isFinal,
   isGroupRankWork,
+  type ResultSummary,
   type TaskRecord,
   uploadedFolderOf,
 } from '../../../task/index.ts'
@@ -49,7 +51,7 @@ import type {
 } from '../process/index.ts'
 import { helloForNewTree } from '../process/index.ts'
 import { type FolderTask, warnAboutLeftFiles, warnAboutOpenTasks } from './earlier-task-warnings.ts'
-import { DELETE_SERVER_DATA } from './messages.ts'
+import { COLLECT_RESULTS, DELETE_SERVER_DATA } from './messages.ts'
 import { resultsIdOf } from './results-id.ts'
 import { checkServerData, type EarlierServer } from './server-data.ts'
 import {
@@ -66,7 +68,7 @@ import {
 const RELEASE_TRIES_MAX = 60
 const DOWNLOAD_RETRY_MS = 30_000
 const RELEASE_AGAIN_MS = 10_000
-const DELETE_MS = 60_000
+const DISK_WORK_MS = 60_000
 
 interface SubmitterFilesInit extends FileTransferNetwork {
   readonly client: FilesClient
@@ -272,6 +274,16 @@ export class SubmitterFiles implements ResultDownloadService {
     return { ...(await this.bringHeld(record, report, how, of)), state: 'home' }
   }
 
+  collect(record: TaskRecord): Promise<ResultSummary> {
+    const attempt = present(record.attempt, 'the attempt of a task that has ended')
+    return this.init.rpc.request(
+      attempt.peer,
+      COLLECT_RESULTS,
+      { execution: resultsIdOf(record, attempt) },
+      DISK_WORK_MS,
+    )
+  }
+
   bringSmall(record: TaskRecord, report: ReportProgress): Promise<Receipt> {
     return this.bringHeld(record, report, { deletes: false, bytesMax: LIMITS.interruptedResultsBytesMax })
   }
@@ -383,7 +395,7 @@ export class SubmitterFiles implements ResultDownloadService {
       worker,
       DELETE_SERVER_DATA,
       { server, hasImage: !!resources?.image },
-      DELETE_MS,
+      DISK_WORK_MS,
     )
   }
 
@@ -408,7 +420,7 @@ export class SubmitterFiles implements ResultDownloadService {
     releaseFilesAndWait(this.init, peer, { kind: 'held', execution, isHome: true }).catch(
       (thrown: unknown) => {
         const error = toCodedError(thrown)
-        if (triesLeft > 1 && isTransientTransferError(error))
+        if (triesLeft > 1 && (isTransientTransferError(error) || isDiskError(error.code)))
           scheduler.after(RELEASE_AGAIN_MS, () => this.releaseAt(peer, execution, triesLeft - 1))
         else logger.info({ err: error, peer }, 'downloaded results stay on their worker for a while')
       },

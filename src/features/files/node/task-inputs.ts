@@ -19,11 +19,12 @@ import {
   type Transport,
 } from '../../../node/index.ts'
 import { readGroupRankInfo, type TaskRecord, uploadedFolderOf } from '../../../task/index.ts'
+import { taskIdFromResultsId } from '../core/index.ts'
 import type { FilesClient } from '../process/index.ts'
 import { warnAboutLeftFiles } from './earlier-task-warnings.ts'
 import type { KeeperFiles } from './keeper-files.ts'
 import type { ServeAnswer } from './messages.ts'
-import { resultsIdOf, taskIdFromResultsId } from './results-id.ts'
+import { resultsIdOf } from './results-id.ts'
 
 const POLL_MS = 250
 

@@ -9,7 +9,7 @@ import type { FileTunnels } from './file-tunnels.ts'
 import { RELEASE_FILE_TREE, SERVE_FILE_TREE, type ServeAnswer, type TreeRequest } from './messages.ts'
 
 const LOOPBACK = '127.0.0.1'
-/** Generous, because the other node may first have to start its files process and scan a large folder. */
+/** Generous, because the other node may first have to start its files process and scan or delete a large folder. */
 const SERVE_TIMEOUT_MS = 60_000
 const RELEASE_TIMEOUT_MS = 5000
 
@@ -72,7 +72,12 @@ export async function releaseFilesAndWait(
   peer: PeerId,
   tree: TreeRequest,
 ): Promise<void> {
-  await rpc.request(peer, RELEASE_FILE_TREE, tree, RELEASE_TIMEOUT_MS)
+  await rpc.request(
+    peer,
+    RELEASE_FILE_TREE,
+    tree,
+    tree.kind === 'held' && !tree.isHome ? SERVE_TIMEOUT_MS : RELEASE_TIMEOUT_MS,
+  )
 }
 
 /** Whether the error is transient, so that a retry can succeed. */

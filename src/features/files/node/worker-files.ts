@@ -1,9 +1,10 @@
 /** The worker's side: receives the folders of commands, and collects their results. */
 
 import { addAbortListener } from 'node:events'
+import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import {
-  type CodedError,
+  CodedError,
   type ExecutionId,
   hasExitedItself,
   isServer,
@@ -19,14 +20,18 @@ import {
   type Command,
   commandOf,
   type FilesProgress,
+  isDiskError,
   type OfferRecord,
   type Outcome,
   type ReattachState,
+  type ResultSummary,
+  UNCOLLECTED_RESULTS,
   uploadedFolderOf,
 } from '../../../task/index.ts'
 import { ALL_ATTEMPTS_LABEL } from '../core/index.ts'
 import { type FilesClient, type SyncedWorkspace, staysInsideFolder } from '../process/index.ts'
 import type { LastCheckpoints } from './last-checkpoints.ts'
+import { OwedResults } from './owed-results.ts'
 import { buildResultsId, resultsIdOf } from './results-id.ts'
 import { ensureSetupFile, wrapWithSetup } from './setup.ts'
 import { SharedCopies } from './shared-copies.ts'
@@ -41,8 +46,8 @@ import {
 
 /** If an upload receives no data for this long, the lease is released. The received data is kept for the next attempt. */
 const SILENCE_MS_MAX = 600_000
-/** How long to retry when the disk is full. That often clears quickly, but otherwise the user should get the error soon. */
-const FULL_MS_MAX = 10_000
+/** How long to retry a disk that fails. Then the task gives up its GPUs, and the submitter hears of it. */
+const DISK_ERROR_MS_MAX = 10_000
 const RETRY_MS = 2000
 /** How often to try an upload whose source changes. A file that is not in the snapshot can shrink while it is read. */
 const CHANGED_TRIES_MAX = 3
@@ -57,48 +62,55 @@ interface WorkerFilesInit extends FileTransferNetwork {
   /** Frees disk space by deleting unused folder copies. @returns whether anything was deleted. */
   readonly makeSpace: () => Promise<boolean>
   readonly onEnded: () => void
+  /** Its timers also run while the node stops, which waits for the results of its commands. */
+  readonly lastingScheduler: Scheduler
+  readonly isGuest: (peer: PeerId) => boolean
   readonly lastCheckpoints?: LastCheckpoints
   readonly isAdmin?: (peer: PeerId) => boolean
 }
 
-interface Watched {
-  readonly copy: string
-  readonly below: string
-  /** The execution's submitter is not an admin. */
-  readonly isOfGuest: boolean
-  readonly stop: StopTimer
+/** An attempt that has a copy or is receiving one. Who holds a copy is decided by its record in the files process. */
+interface Attempt {
+  readonly results: string
+  readonly workspace: string
+  /** The key of its server. */
+  readonly server: string | undefined
+  /** Its submitter is no admin, and may read only inside the copy. */
+  readonly isConfined: boolean
+  readonly checkpoint: string | undefined
+  copy?: Pick<SyncedWorkspace, 'folder' | 'git' | 'keep' | 'copies'>
+  stopSaving?: StopTimer
 }
 
 export class WorkerFiles implements TaskFiles {
   private readonly init: WorkerFilesInit
-  /** The folder copy of each running execution. */
-  private readonly folders = new Map<
-    ExecutionId,
-    Pick<SyncedWorkspace, 'folder' | 'git' | 'keep' | 'copies'>
-  >()
-  /** Maps results ids to workspace ids, for executions that have a folder copy or are receiving one. */
-  private readonly taking = new Map<string, string>()
-  /** Maps the key of each running server to its results id. */
-  private readonly servers = new Map<string, string>()
-  /** The checkpoint folder of each running execution, keyed by results id. */
-  private readonly checkpoints = new Map<string, Watched>()
-
+  private readonly attempts = new Map<ExecutionId, Attempt>()
   /** Results that the submitter has not acknowledged and may not know about yet: results id → submitter and workspace. */
-  readonly unreleased = new Map<string, string>()
+  private readonly unreleased = new Map<string, string>()
   private readonly shared: SharedCopies
+  private readonly owed: OwedResults
 
   constructor(init: WorkerFilesInit) {
-    this.shared = new SharedCopies(init)
+    this.shared = new SharedCopies({ client: init.client, scheduler: init.lastingScheduler })
+    this.owed = new OwedResults(init)
     this.init = init
   }
 
-  /** The executions and workspaces in use, which cleanup must not delete. */
+  /** The executions and workspaces in use, which cleanup must leave alone. */
   needs(): { readonly executions: readonly string[]; readonly workspaces: readonly string[] } {
-    return { executions: [...this.taking.keys()], workspaces: [...this.taking.values()] }
+    const attempts = [...this.attempts.values()]
+    return {
+      executions: [...attempts.map(({ results }) => results), ...this.owed.list()],
+      workspaces: attempts.map(({ workspace }) => workspace),
+    }
+  }
+
+  isRunning(results: string): boolean {
+    return this.findAttempt(results) !== undefined
   }
 
   inFolder(record: OfferRecord, around: OfferRecord | undefined, command: Command): Command {
-    const { folder: root, git } = this.folders.get(executionIdOf(around ?? record)) ?? {}
+    const { folder: root, git } = this.attempts.get(executionIdOf(around ?? record))?.copy ?? {}
     if (root === undefined || command.cwd !== undefined) return command
     if (around === undefined) this.shared.started(record)
     const env = {
@@ -115,7 +127,7 @@ export class WorkerFiles implements TaskFiles {
   }
 
   foldersOf(record: OfferRecord): { path: string }[] {
-    const root = this.folders.get(executionIdOf(record))?.folder
+    const root = this.attempts.get(executionIdOf(record))?.copy?.folder
     if (root === undefined) return []
     const hasSetup = record.work !== undefined && uploadedFolderOf(record.work)?.setup !== undefined
     return (hasSetup ? [root, ensureSetupFile(root)] : [root]).map((path) => ({ path }))
@@ -125,6 +137,7 @@ export class WorkerFiles implements TaskFiles {
     const { scheduler, logger, transport } = this.init
     await this.untilAlone(record, signal)
     let changes = 0
+    let diskFailedAt: number | undefined
     let heardAt = scheduler.now()
     // Delay an array member's first progress report: its upload usually finishes before anyone could read the report.
     let toldAt = isArrayMember(record) ? heardAt : Number.NEGATIVE_INFINITY
@@ -134,22 +147,29 @@ export class WorkerFiles implements TaskFiles {
       toldAt = heardAt
       report(progress)
     }
-    for (;;) {
+    for (let isRetry = false; ; isRetry = true) {
       try {
+        if (isRetry) await this.release(record)
         return await this.fill(record, hear, signal)
       } catch (thrown) {
         const error = toCodedError(thrown)
-        if (error.code === 'files.no_room' && !signal.aborted && (await this.init.makeSpace())) continue
+        if (
+          ['files.no_room', 'files.disk_full'].includes(error.code) &&
+          !signal.aborted &&
+          (await this.init.makeSpace().catch(() => false))
+        )
+          continue
         if (error.code === 'files.changed' && !signal.aborted && ++changes < CHANGED_TRIES_MAX) continue
-        const timeoutMs = retryTimeoutMs(error)
-        if (signal.aborted || scheduler.now() - heardAt >= timeoutMs) {
-          this.forget(record)
-          throw error
-        }
+        // A transfer reports progress before it fails to write, so the time of a disk error counts from the first one.
+        if (isDiskError(error.code)) diskFailedAt ??= scheduler.now()
+        const mayPass = isTransientTransferError(error)
+          ? scheduler.now() - heardAt < SILENCE_MS_MAX
+          : isDiskError(error.code) && scheduler.now() - (diskFailedAt ?? 0) < DISK_ERROR_MS_MAX
+        if (signal.aborted || !mayPass) throw error
         logger.info({ err: error, task: record.taskId }, 'the upload of a task was interrupted')
       }
       transport.want(record.submitter, RETRY_MS * 2)
-      await sleep(this.init.scheduler, RETRY_MS)
+      await untilAborted(sleep(scheduler, RETRY_MS), signal)
     }
   }
 
@@ -160,16 +180,16 @@ export class WorkerFiles implements TaskFiles {
 
   /** @returns the results id of the task that uses the copy of this server. */
   findRunningServer(key: string): string | undefined {
-    return this.servers.get(key)
+    return [...this.attempts.values()].find(({ server }) => server === key)?.results
   }
 
   /** Two tasks of one server meet only if different machines keep them, or if the older one was given up. */
   private async untilAlone(record: OfferRecord, signal: AbortSignal): Promise<void> {
     const [key, own] = [this.serverOf(record), resultsIdOf(record, record)]
     if (key === undefined) return
-    while ((this.servers.get(key) ?? own) !== own)
+    while ((this.findRunningServer(key) ?? own) !== own)
       await untilAborted(sleep(this.init.scheduler, REPORT_MS), signal)
-    this.servers.set(key, own)
+    this.reserve(record)
   }
 
   async collect(
@@ -177,52 +197,74 @@ export class WorkerFiles implements TaskFiles {
     end: Parameters<TaskFiles['collect']>[1],
     signal: AbortSignal,
   ): Promise<Outcome['files']> {
-    const { client, scheduler, logger } = this.init
-    const results = resultsIdOf(record, record)
-    const keptMs = end.cause === 'cancelled' ? LIMITS.cancelledResultsKeptMs : LIMITS.resultsKeptMs
-    const hasExited = hasExitedItself(end)
-    const below = this.checkpoints.get(results)?.below
-    const { termUnixMs } = end
-    const saving = below === undefined || termUnixMs === undefined ? undefined : { below, termUnixMs }
-    // The node has lost sight of the command, as after a power cut.
-    const isInterrupted = !this.folders.has(executionIdOf(record))
-    const request = { execution: results, keptMs, hasExited, saving, isInterrupted }
-    this.endCheckpoints(results)
-    const since = scheduler.now()
+    const { lastingScheduler: scheduler, logger, lastCheckpoints } = this.init
+    const execution = resultsIdOf(record, record)
+    const { copy, checkpoint } = this.attempts.get(executionIdOf(record)) ?? {}
+    const below = copy && checkpoint
+    const { termUnixMs, mayStillWrite } = end
+    const request = {
+      execution,
+      keptMs: end.cause === 'cancelled' ? LIMITS.cancelledResultsKeptMs : LIMITS.resultsKeptMs,
+      hasExited: hasExitedItself(end),
+      hasCheckpoints: below !== undefined,
+      saving: below === undefined || termUnixMs === undefined ? undefined : { below, termUnixMs },
+      // The node has lost sight of the command, as after a power cut.
+      isInterrupted: copy === undefined,
+    }
+    const collect = async (): Promise<ResultSummary> => {
+      this.owed.add({ request, mayStillWrite })
+      const collected = await this.owed.collect(execution)
+      if (collected.files > 0) this.addUnreleased(execution, record)
+      return collected
+    }
+    const untilMs = scheduler.now() + DISK_ERROR_MS_MAX
     try {
-      for (;;) {
+      for (let isRetry = false; ; isRetry = true) {
         try {
-          const { deleted, ...held } = await this.shared.leave(record, async () => {
-            const collected = await client.call('collect', {
-              ...request,
-              hasCheckpoints: below !== undefined,
-            })
-            if (collected.files > 0) this.unreleased.set(results, originOf(record))
-            for (const old of [...this.unreleased.keys()].slice(0, -LIMITS.workspaceCopiesMax))
-              this.unreleased.delete(old)
-            return collected
-          })
-          if (below !== undefined && held.files > 0)
-            await this.init.lastCheckpoints?.untilFetched(results, record.submitter)
-          return { ...held, deleted: deleted.length }
-        } catch (thrown) {
-          const error = toCodedError(thrown)
-          // Retry a full disk for longer than during the upload, because the results of finished work are at stake.
-          const mayPass = retryTimeoutMs(error) > 0
-          if (!mayPass || signal.aborted || scheduler.now() - since > SILENCE_MS_MAX) throw error
-          logger.info({ err: error, task: record.taskId }, 'the results of a task could not be collected yet')
+          const collected = await this.shared.leave(record, collect)
+          if (below !== undefined && collected.files > 0)
+            await lastCheckpoints?.untilFetched(execution, record.submitter)
+          return collected
+        } catch (err) {
+          if (toCodedError(err).code === 'files.forgotten') throw err
+          // The first retry comes at once, because a files process that has died needs no more.
+          if (!isRetry) continue
+          logger.warn({ err, task: record.taskId }, 'the results of a task could not be collected yet')
+          if (signal.aborted || mayStillWrite !== undefined || scheduler.now() >= untilMs) break
         }
-        await sleep(this.init.scheduler, RETRY_MS)
+        await sleep(scheduler, RETRY_MS)
       }
+      this.addUnreleased(execution, record)
+      return UNCOLLECTED_RESULTS
     } finally {
       this.forget(record)
     }
   }
 
+  /** Collects results that their submitter asks for. @throws CodedError `files.forgotten`, `files.uncollected` */
+  async requireCollected(execution: string): Promise<ResultSummary> {
+    if (this.isRunning(execution))
+      throw new CodedError('files.uncollected', { reason: 'the command still runs' })
+    return await this.owed.collect(execution)
+  }
+
+  /** @param isHome the submitter has downloaded the results. Otherwise its user does not want them. */
+  async deleteResults(execution: string, isHome: boolean): Promise<void> {
+    this.unreleased.delete(execution)
+    if (isHome) await this.init.client.call('acknowledge', { execution })
+    else if (!this.isRunning(execution)) await this.owed.delete(execution)
+  }
+
   async leave(record: OfferRecord): Promise<void> {
-    if (!isServer(record.resources))
-      await this.init.client.call('forget', { execution: resultsIdOf(record, record) })
-    this.forget(record)
+    try {
+      await this.release(record)
+    } catch (thrown) {
+      // A collection frees the copy too.
+      if (!isServer(record.resources)) this.owed.add({ request: { execution: resultsIdOf(record, record) } })
+      throw thrown
+    } finally {
+      this.forget(record)
+    }
   }
 
   async releaseCopy(task: Pick<OfferRecord, 'taskId' | 'idempotencyKey'>): Promise<void> {
@@ -231,34 +273,41 @@ export class WorkerFiles implements TaskFiles {
     this.init.onEnded()
   }
 
+  private async release(record: OfferRecord): Promise<void> {
+    await this.init.client
+      .call('release', { execution: resultsIdOf(record, record) })
+      .finally(() => this.shared.forget(record))
+  }
+
   private forget(record: OfferRecord): void {
-    this.folders.delete(executionIdOf(record))
-    const results = resultsIdOf(record, record)
-    this.taking.delete(results)
-    for (const [key, user] of this.servers) if (user === results) this.servers.delete(key)
-    this.shared.forget(record)
-    this.endCheckpoints(results)
+    this.attempts.get(executionIdOf(record))?.stopSaving?.()
+    this.attempts.delete(executionIdOf(record))
     this.init.onEnded()
   }
 
-  readonly checkpointsOf = (execution: string): string | undefined => {
-    const watched = this.checkpoints.get(execution)
-    if (watched === undefined) return undefined
-    const { copy, below, isOfGuest } = watched
-    return isOfGuest && !staysInsideFolder(copy, below) ? undefined : join(copy, below)
+  private addUnreleased(execution: string, record: OfferRecord): void {
+    this.unreleased.set(execution, originOf(record))
+    for (const old of [...this.unreleased.keys()].slice(0, -LIMITS.workspaceCopiesMax))
+      this.unreleased.delete(old)
   }
 
-  /** The copy of a running execution whose submitter is no admin, and may read only inside it. */
-  readonly guestCopyOf = (execution: string): string | undefined => {
-    const watched = this.checkpoints.get(execution)
-    return watched?.isOfGuest === true ? watched.copy : undefined
+  private findAttempt(results: string): Attempt | undefined {
+    return [...this.attempts.values()].find((one) => one.results === results)
   }
 
-  /** Registers the checkpoint folder and syncs it periodically, also while no submitter asks for it. */
-  private watchCheckpoints(execution: string, copy: string, below: string, isOfGuest: boolean): void {
+  /** The checkpoint folder of a running execution, and the folder that its submitter may not leave. */
+  checkpointsOf(execution: string): { folder: string; within?: string } | undefined {
+    const { copy, checkpoint, isConfined } = this.findAttempt(execution) ?? {}
+    if (copy === undefined || checkpoint === undefined) return undefined
+    if (isConfined && !staysInsideFolder(copy.folder, checkpoint)) return undefined
+    return { folder: join(copy.folder, checkpoint), ...(isConfined && { within: copy.folder }) }
+  }
+
+  /** Syncs the checkpoint folder periodically, also while no submitter asks for it. */
+  private saveCheckpoints(execution: string, below: string): StopTimer {
     const { client, scheduler, logger } = this.init
     let isSaving = false
-    const stop = scheduler.every(SAVE_EVERY_MS, () => {
+    return scheduler.every(SAVE_EVERY_MS, () => {
       if (isSaving) return
       isSaving = true
       void client
@@ -270,13 +319,6 @@ export class WorkerFiles implements TaskFiles {
           isSaving = false
         })
     })
-    this.endCheckpoints(execution)
-    this.checkpoints.set(execution, { copy, below, isOfGuest, stop })
-  }
-
-  private endCheckpoints(execution: string): void {
-    this.checkpoints.get(execution)?.stop()
-    this.checkpoints.delete(execution)
   }
 
   /** Restores the checkpoints of a lost attempt into the folder copy. */
@@ -300,10 +342,11 @@ export class WorkerFiles implements TaskFiles {
   ): Promise<readonly string[]> {
     const { client } = this.init
     const { name, checkpoint, shared } = present(record.work && uploadedFolderOf(record.work), 'the folder')
-    const id = this.reserve(record)
-    const results = resultsIdOf(record, record)
+    const { workspace: id, results } = this.reserve(record)
     const filled = await this.shared.enter(record, signal, async () => {
-      const kept = isServer(record.resources) && (await client.call('reenter', { execution: results }))
+      const kept =
+        (shared !== undefined || isServer(record.resources)) &&
+        (await client.call('reenter', { workspace: id, execution: results }))
       if (kept) return { ...kept, files: 0, bytes: 0 }
       const ended = [...this.unreleased].flatMap(([execution, origin]) =>
         origin === originOf(record) ? execution : [],
@@ -316,10 +359,19 @@ export class WorkerFiles implements TaskFiles {
       const answer = await untilAborted(requestFileTree(this.init, record.submitter, tree, hello), signal)
       const { from, warnings = [], resumes: execution } = answer
       const resumes = execution && checkpoint ? { execution, checkpoint } : undefined
+      if (resumes && !isServer(record.resources))
+        await this.requireCollected(resumes.execution).catch(unlessForgotten)
       const isMember = isArrayMember(record)
       // After a power cut, any other task begins again with a copy that is compared with its snapshot.
       const syncsLater = (checkpoint ?? shared) === undefined && !isServer(record.resources)
-      const request = { ...copyRequest, from, isMember, resumes, syncsLater }
+      const request = {
+        ...copyRequest,
+        from,
+        isMember,
+        resumes,
+        syncsLater,
+        startsLater: checkpoint !== undefined,
+      }
       const copy = await client.call('fill', request, { report, signal })
       releaseFiles(this.init, record.submitter, tree)
       if (checkpoint !== undefined)
@@ -331,21 +383,22 @@ export class WorkerFiles implements TaskFiles {
             previous: resumes.execution,
           })
         : []
+      if (request.startsLater) await client.call('start', { execution: results })
       return { ...copy, notices: [...warnings, ...(copy.notices ?? []), ...recent] }
     })
+    // git obeys the settings in a repository, so it must not run in that of a guest.
+    if (filled.git && !this.init.isGuest(record.submitter) && existsSync(join(filled.folder, '.git/HEAD')))
+      await client.call('recordRefs', { execution: results })
     this.runIn(record, filled)
     return filled.notices ?? []
   }
 
   copyOf(record: OfferRecord): ReattachState['copy'] {
-    const copy = this.folders.get(executionIdOf(record))
+    const copy = this.attempts.get(executionIdOf(record))?.copy
     return copy && { folder: copy.folder, git: copy.git }
   }
 
   resume(record: OfferRecord, copy: NonNullable<ReattachState['copy']>): void {
-    this.reserve(record)
-    const key = this.serverOf(record)
-    if (key !== undefined) this.servers.set(key, resultsIdOf(record, record))
     this.shared.resume(record, { ...copy, files: 0, bytes: 0 })
     this.runIn(record, copy)
   }
@@ -354,34 +407,47 @@ export class WorkerFiles implements TaskFiles {
   describe(
     record: OfferRecord,
   ): { copy: string; copies: readonly string[]; keep: readonly string[] } | undefined {
-    const { folder: copy, copies, keep = [] } = this.folders.get(executionIdOf(record)) ?? {}
+    const { folder: copy, copies, keep = [] } = this.attempts.get(executionIdOf(record))?.copy ?? {}
     return copy === undefined ? undefined : { copy, copies: copies ?? [copy], keep }
   }
 
   /** Reserves one copy for the task's next `bring`. @returns false while a task has it whose copy this one does not share. */
   async claim(record: OfferRecord, copy: string): Promise<boolean> {
-    const request = { workspace: this.reserve(record), execution: resultsIdOf(record, record), copy }
+    const request = {
+      workspace: this.reserve(record).workspace,
+      execution: resultsIdOf(record, record),
+      copy,
+    }
     return this.shared.hasMembers(record) || (await this.init.client.call('claim', request))
   }
 
-  /** Protects the task's workspace from eviction. @returns its id. */
-  private reserve(record: OfferRecord): string {
-    const { workspace, owner } = present(record.work && uploadedFolderOf(record.work), 'the folder')
+  /** Protects the task's workspace from eviction. */
+  private reserve(record: OfferRecord): Attempt {
+    const { workspace, owner, checkpoint } = present(
+      record.work && uploadedFolderOf(record.work),
+      'the folder',
+    )
     // Trust `owner` only from an admin: only keepers submit on behalf of another machine, and keepers are admins.
     const id = qualifyWorkspaceId(
       owner && this.init.isAdmin?.(record.submitter) ? owner : record.submitter,
       workspace,
     )
-    this.taking.set(resultsIdOf(record, record), id)
-    return id
+    const attempt = this.attempts.get(executionIdOf(record)) ?? {
+      results: resultsIdOf(record, record),
+      workspace: id,
+      server: this.serverOf(record),
+      isConfined: this.init.isAdmin?.(record.submitter) === false,
+      checkpoint,
+    }
+    this.attempts.set(executionIdOf(record), attempt)
+    return attempt
   }
 
   private runIn(record: OfferRecord, copy: NonNullable<ReattachState['copy']>): void {
-    const checkpoint = record.work && uploadedFolderOf(record.work)?.checkpoint
-    const isOfGuest = this.init.isAdmin?.(record.submitter) === false
-    if (checkpoint !== undefined)
-      this.watchCheckpoints(resultsIdOf(record, record), copy.folder, checkpoint, isOfGuest)
-    this.folders.set(executionIdOf(record), copy)
+    const attempt = this.reserve(record)
+    attempt.copy = copy
+    if (attempt.checkpoint !== undefined)
+      attempt.stopSaving ??= this.saveCheckpoints(attempt.results, attempt.checkpoint)
   }
 }
 
@@ -396,12 +462,6 @@ async function untilAborted<Value>(asking: Promise<Value>, signal: AbortSignal):
   const aborted = Promise.withResolvers<never>()
   using _listener = addAbortListener(signal, () => aborted.reject(signal.reason))
   return await Promise.race([asking, aborted.promise])
-}
-
-/** How long to keep retrying after this error. 0 means that the attempt fails at once. */
-function retryTimeoutMs(error: CodedError): number {
-  if (isTransientTransferError(error)) return SILENCE_MS_MAX
-  return error.code === 'files.disk_full' ? FULL_MS_MAX : 0
 }
 
 /** Prefixes the workspace id with its submitter, because two machines may have a folder of the same name. */

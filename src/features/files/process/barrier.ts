@@ -9,9 +9,9 @@ import { dirname, join } from 'node:path'
 import { LIMITS, tryOrUndefined } from '../../../base/index.ts'
 import { syncPath } from '../../../os/index.ts'
 import { loadDiskSync } from '../../../os/native/index.ts'
-import { ancestorFoldersOf } from '../core/index.ts'
+import { ancestorFoldersOf, isAtOrBelow } from '../core/index.ts'
 import { endsInZeros } from './damage.ts'
-import { statIfExists, systemErrorCode, toWriteError } from './disk.ts'
+import { statIfExists, systemErrorCode, toWriteError, unlessMissing } from './disk.ts'
 
 /** An even second after 1980, which FAT can store too. */
 const SEAL_SECONDS = 1_000_000_000
@@ -24,6 +24,9 @@ export class WriteBarrier {
   private batch = new Set<string>()
   /** The files that await their seal, each with the batch of its latest version. */
   private readonly unsealed = new Map<string, ReadonlySet<string>>()
+  /** The paths of failed batches. */
+  private readonly unsynced = new Set<string>()
+  private lastFailure: { readonly error: unknown } | undefined
   private timer: NodeJS.Timeout | undefined
   private last: Promise<void> | undefined
 
@@ -57,6 +60,21 @@ export class WriteBarrier {
     })
   }
 
+  /**
+   * For an operation that shares the barrier with others, whose syncs may take its paths along. Call this before its first write.
+   * @param roots the folders that it relies on. What could not be synced there is added again.
+   * @returns a `sync` that also fails if any batch has failed since.
+   */
+  begin(...roots: readonly string[]): () => Promise<void> {
+    const before = this.lastFailure
+    for (const path of this.unsynced)
+      if (roots.some((root) => isAtOrBelow(path, root)) && this.unsynced.delete(path)) this.batch.add(path)
+    return async () => {
+      await this.sync()
+      if (this.lastFailure !== before) throw this.lastFailure?.error
+    }
+  }
+
   /** Syncs after a delay, so that a short command does not compete with it for the disk, and array members share one batch. */
   syncLater(onFailure: () => void = () => undefined): void {
     this.timer ??= setTimeout(() => this.sync().catch(onFailure), LIMITS.laterSyncDelayMs).unref()
@@ -70,6 +88,8 @@ export class WriteBarrier {
     } catch (thrown) {
       // The kernel reports a failed write once, so a later sync would prove nothing about these files.
       takeUnsealed()
+      for (const path of batch) this.unsynced.add(path)
+      this.lastFailure = { error: thrown }
       throw thrown
     }
     const sealed = takeUnsealed()
@@ -81,7 +101,7 @@ export class WriteBarrier {
 
 async function syncAll(paths: readonly string[]): Promise<void> {
   const found = paths.flatMap((path) => {
-    const stats = tryOrUndefined(() => statIfExists(path, statSync))
+    const stats = unlessMissing(() => statIfExists(path, statSync), ['EACCES', 'ELOOP', 'ENAMETOOLONG'])
     return stats?.isFile() || stats?.isDirectory() ? { path, disk: stats.dev } : []
   })
   const disks = Array.from(Map.groupBy(found, ({ disk }) => disk).values(), (all) =>

@@ -2,7 +2,7 @@
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs'
 import { devNull } from 'node:os'
 import { posix } from 'node:path'
-import { KiB, LIMITS, tryOrUndefined } from '../../../base/index.ts'
+import { KiB, LIMITS } from '../../../base/index.ts'
 import {
   conflictName,
   type Entry,
@@ -13,7 +13,7 @@ import {
   nameOf,
   parentOf,
 } from '../core/index.ts'
-import { statIfExists } from './disk.ts'
+import { statIfExists, unlessMissing } from './disk.ts'
 import type { TreeMetadata } from './transfer/wire.ts'
 
 /** Longer than the padding of formats such as tar, and shorter than what the kernel writes back at once. */
@@ -27,7 +27,7 @@ export const endsInZeros = (path: string): boolean => hasZerosAt('end', path)
 export const isBlank = (path: string): boolean => hasZerosAt('start', path) && endsInZeros(path)
 
 function hasZerosAt(where: 'start' | 'end', path: string): boolean {
-  const file = tryOrUndefined(() => openSync(path, constants.O_NONBLOCK))
+  const file = unlessMissing(() => openSync(path, constants.O_NONBLOCK), ['EACCES', 'ENXIO'])
   if (file === undefined) return false
   try {
     const position = where === 'start' ? 0 : Math.max(0, fstatSync(file).size - piece.length)

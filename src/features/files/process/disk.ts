@@ -1,10 +1,12 @@
 /** File system helpers that the whole files process shares. */
 
 import { execFile, spawnSync } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
 import {
   chmodSync,
   lstatSync,
   lutimesSync,
+  mkdirSync,
   readdirSync,
   readFileSync,
   renameSync,
@@ -16,6 +18,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
 import { chdir, cwd } from 'node:process'
 import { promisify } from 'node:util'
 import { CodedError, describeFileError, invalidInput, tryOrUndefined } from '../../../base/index.ts'
@@ -23,13 +26,24 @@ import { toCopiedMode } from '../core/index.ts'
 
 /** Like `lstatSync`, but returns undefined if the path does not exist. Pass `statSync` to follow symbolic links. */
 export function statIfExists(path: string, stat = lstatSync): Stats | undefined {
+  return unlessMissing(() => stat(path, { throwIfNoEntry: false }))
+}
+
+/** Returns `undefined` only if the path does not exist, because any other error says nothing about what is there. @param codes further errors that mean the same. */
+export function unlessMissing<Value>(read: () => Value, codes: readonly string[] = []): Value | undefined {
   try {
-    return stat(path, { throwIfNoEntry: false })
+    return read()
   } catch (thrown) {
     // `ENOTDIR`: a part of the path is a file.
-    if (!['ENOENT', 'ENOTDIR'].includes(systemErrorCode(thrown))) throw thrown
+    if (!['ENOENT', 'ENOTDIR', ...codes].includes(systemErrorCode(thrown))) throw thrown
     return undefined
   }
+}
+
+/** @returns `undefined` if the file is missing, or `decode` refuses its content. @throws if it cannot be read. */
+export function decodeFileIfValid<Value>(path: string, decode: (bytes: Buffer) => Value): Value | undefined {
+  const bytes = unlessMissing(() => readFileSync(path))
+  return bytes && tryOrUndefined(() => decode(bytes))
 }
 
 /** Whether an untrusted relative path stays inside `folder`: none of its segments is `..` or a symbolic link. */
@@ -37,7 +51,9 @@ export function staysInsideFolder(folder: string, path: string): boolean {
   const names = path.split('/')
   const isPlain = (name: string, at: number): boolean =>
     name !== '..' && statIfExists([folder, ...names.slice(0, at + 1)].join('/'))?.isSymbolicLink() !== true
-  return tryOrUndefined(() => names.every(isPlain)) === true
+  return (
+    unlessMissing(() => names.every(isPlain), ['EACCES', 'ENAMETOOLONG', 'ERR_INVALID_ARG_VALUE']) === true
+  )
 }
 
 export const systemErrorCode = (thrown: unknown): string =>
@@ -102,12 +118,33 @@ export function removeTree(path: string): void {
 }
 
 /** An asynchronous `removeTree`, which does not block transfers. */
-export async function removeTreeAsync(path: string): Promise<void> {
+async function removeTreeAsync(path: string): Promise<void> {
   try {
     await rm(path, ALL)
   } catch (thrown) {
     await promisify(execFile)('/bin/sh', [...BY_TOOLS, path]).catch(() => Promise.reject(thrown))
   }
+}
+
+const TRASH = 'deleted'
+
+/** Moves `files/KIND/ID` away for `emptyTrash`. Deleting in place blocks and exposes a half-deleted folder, but a full disk allows nothing else. */
+export function moveToTrash(path: string): void {
+  const trash = join(path, '../..', TRASH)
+  try {
+    mkdirSync(trash, { recursive: true })
+    unlessMissing(() => renameSync(path, join(trash, randomUUID())))
+  } catch (thrown) {
+    if (!FULL.includes(systemErrorCode(thrown))) throw thrown
+    removeTree(path)
+  }
+}
+
+/** @param folder the `files` subfolder of the node's data directory. */
+export async function emptyTrash(folder: string): Promise<void> {
+  await Promise.all(
+    listFolderIfExists(join(folder, TRASH)).map((name) => removeTreeAsync(join(folder, TRASH, name))),
+  )
 }
 
 /**
@@ -151,9 +188,19 @@ export function wrapReadErrors<Result>(path: string, read: () => Result): Result
 
 const FULL = ['ENOSPC', 'EDQUOT']
 
-/** Turns a full disk into `files.disk_full`, and leaves every other error as it is. */
-export const mapDiskFullError = (cause: unknown, path: string): unknown =>
-  FULL.includes(systemErrorCode(cause)) ? toWriteError(cause, path) : cause
+/** Errors of a disk or of its permissions, which may pass. */
+const DISK_ERRORS = [...FULL, 'EROFS', 'EIO', 'EACCES', 'EPERM']
+const READING_CALL = /^(read|scandir|l?stat)/
+
+/** Gives an error of a disk its code, and leaves every other error as it is. */
+export function mapDiskError(cause: unknown, folder: string): unknown {
+  const code = systemErrorCode(cause)
+  if (!DISK_ERRORS.includes(code)) return cause
+  const { syscall = '', path = folder } = cause as NodeJS.ErrnoException
+  // The path of held results has their id, which grants access to them.
+  const shown = path.startsWith(join(folder, 'held')) || FULL.includes(code) ? folder : path
+  return READING_CALL.test(syscall) ? toReadError(cause, shown) : toWriteError(cause, shown)
+}
 
 /** Turns a system error of a write into a `CodedError` that the user can act on. */
 export function toWriteError(cause: unknown, path: string): unknown {

@@ -1,9 +1,17 @@
 import { join } from 'node:path'
 import { type Notice, notice, tryOrUndefined, validateDecoded } from '../../../base/index.ts'
 import { makeFolderSync } from '../../../os/index.ts'
-import { sizeOnDisk, TaskFileStorage } from './copies/task-file-storage.ts'
+import { ResultCollection } from './copies/collection.ts'
+import { recordRefs } from './copies/commits.ts'
+import { CopyBaselines } from './copies/copy-baselines.ts'
+import { CopyTrees } from './copies/copy-trees.ts'
+import { keepDiskReserve, releaseDiskReserveIfFull } from './copies/disk-reserve.ts'
+import { HeldResults } from './copies/held-results.ts'
+import { RecentResults } from './copies/recent-results.ts'
+import { hasFiles, sizeOnDisk, TaskFileStorage } from './copies/task-file-storage.ts'
 import { WorkerCopies } from './copies/worker-copies.ts'
-import { mapDiskFullError } from './disk.ts'
+import { Workspaces } from './copies/workspaces.ts'
+import { mapDiskError } from './disk.ts'
 import { downloadGatheredResults } from './migrations/gathered.ts'
 import { KeeperCopies } from './migrations/keeper-copies.ts'
 import { removeUnusedPacks } from './migrations/packs.ts'
@@ -53,6 +61,9 @@ export class FilesOperationRunner {
   private readonly folder: string
   private readonly store: FolderSnapshotStore
   private readonly folders: TaskFolders
+  private readonly workspaces: Workspaces
+  private readonly collection: ResultCollection
+  private readonly trees: CopyTrees
   private readonly copies: WorkerCopies
   private readonly keeperCopies: KeeperCopies
   private readonly downloads: Downloads
@@ -63,14 +74,22 @@ export class FilesOperationRunner {
   /** The trees being served, keyed by their `Tree` descriptor as JSON. */
   private readonly served = new Map<string, Promise<ServedTreeAccess>>()
 
+  /** The listing for the next transfer of each. It is made at the request, so that errors reach the node. */
+  private readonly listings = new Map<string, ServedTree>()
+
   private readonly operations: Operations = {
     listenOn: ({ hosts }) => this.server.listenOn(hosts),
     doubtHost: ({ host }) => shortenIdleTimeoutForHost(host),
     scan: (request) => this.scan(request),
     edits: (request) => new Snapshots(this.store).edits(request),
     reenter: (request) => this.copies.reenter(request),
-    deleteServerCopy: (request) => this.copies.deleteServerCopy(request),
-    claim: (request) => this.copies.workspaces.claim(request),
+    deleteServerCopy: (request) => this.kept.deleteServerCopy(request),
+    deleteResults: (request) => this.kept.deleteResults(request),
+    acknowledge: (request) => this.copies.acknowledge(request),
+    release: (request) => this.copies.release(request),
+    start: (request) => this.copies.start(request),
+    recordRefs: ({ execution }) => recordRefs(this.workspaces.get(execution), execution),
+    claim: (request) => this.workspaces.claim(request),
     join: (request) => this.copies.join(request),
     receiveSnapshot: (request, running) => receiveSnapshot(this.store, request, running),
     bringPending: (request, running) => this.downloads.bringPending(request, running),
@@ -79,17 +98,24 @@ export class FilesOperationRunner {
     open: ({ id, hello }) => this.server.open(id, Buffer.from(hello, 'base64'))?.toString('base64') ?? null,
     greet: (request) => Buffer.from(this.copies.greet(request)).toString('base64'),
     stopServing: ({ id }) => this.stopServing(id),
-    fill: (request, running) => this.copies.fill(request, running),
+    fill: (request, running) =>
+      this.copies.fill(request, running).then((filled) => {
+        keepDiskReserve(this.folder)
+        return filled
+      }),
     updateKeeperCopy: (request, running) => this.keeperCopies.update(request, running),
     bringGathered: (request, running) => downloadGatheredResults(this.downloads, request, running),
     recordDownloaded: (request) => this.keeperCopies.recordDownloaded(request),
     restore: (request, running) => this.copies.restore(request, running),
     saveCheckpoints: (request) => this.copies.saveCheckpoints(request),
-    collect: (request) => this.copies.collect(request),
-    locate: (request) => this.copies.locate(request),
+    collect: (request) => {
+      releaseDiskReserveIfFull(this.folder)
+      return this.collection.collect(request)
+    },
+    locate: (request) => this.trees.locate(request),
     bringHome: (request, running) => this.downloads.bring(request, running),
     listMade: (request) =>
-      this.copies
+      this.trees
         .listMade(request)
         .map((one) => ({ path: one.path, size: 'size' in one ? one.size : 0, mtimeMs: one.mtimeMs ?? 0 })),
     bringLive: (request, running) => downloadLiveFiles(this.downloads, request, running),
@@ -127,10 +153,18 @@ export class FilesOperationRunner {
     this.folder = folder
     // On a full disk, the first write reports the error.
     tryOrUndefined(() => makeFolderSync(folder))
-    this.kept = new TaskFileStorage(folder)
     this.store = new FolderSnapshotStore(folder)
     this.folders = new TaskFolders(this.store)
-    this.copies = new WorkerCopies(folder, this.kept)
+    this.workspaces = new Workspaces(join(folder, 'workspaces'))
+    const [baselines, held, recent] = [
+      new CopyBaselines(folder),
+      new HeldResults(join(folder, 'held')),
+      new RecentResults(),
+    ]
+    this.copies = new WorkerCopies(this.workspaces, baselines, held, recent)
+    this.collection = new ResultCollection(this.workspaces, baselines, held, recent)
+    this.trees = new CopyTrees(this.workspaces, baselines, held)
+    this.kept = new TaskFileStorage(folder, this.workspaces, held)
     this.keeperCopies = new KeeperCopies(folder, this.store.placed)
     this.checkpoints = new Checkpoints(join(folder, 'checkpoints'))
     this.downloads = new Downloads(this.store, this.folders, this.checkpoints)
@@ -153,7 +187,7 @@ export class FilesOperationRunner {
     try {
       return await execute(checked, running)
     } catch (cause) {
-      throw mapDiskFullError(cause, this.folder)
+      throw mapDiskError(cause, this.folder)
     }
   }
 
@@ -169,10 +203,11 @@ export class FilesOperationRunner {
       await this.downloads.finishInterrupted(request.folder)
       await this.downloads.placeDeferred(request.folder)
     }
+    const sync = this.store.begin()
     const summary = await new Snapshots(this.store).scan(request, this.keeperCopies.gitOf(request.folder))
     this.folders.forget(request.task)
     // The sync always begins now: without its snapshot, a result would replace no file of the user.
-    const synced = this.store.barrier.sync()
+    const synced = sync()
     // After a failure the content has no seal, and the next scan stores it again.
     if (request.syncsLater) synced.catch(() => undefined)
     else await synced
@@ -182,9 +217,10 @@ export class FilesOperationRunner {
   private async offer(tree: FileTreeDescriptor): Promise<FilesOpResult<'serve'>> {
     // Otherwise a power cut could leave the worker with an older checkpoint than its submitter has.
     if (tree.kind === 'complete') await this.copies.saveCheckpoints(tree)
+    const sync = this.store.begin()
     const served = { ...(tree.kind === 'sent' && this.update(tree)), ...(await this.serve(tree)) }
     // The request has acknowledged a result, which the owner's next snapshot will include.
-    if (tree.kind === 'pending') await this.store.barrier.sync()
+    if (tree.kind === 'pending') await sync()
     return served
   }
 
@@ -202,23 +238,24 @@ export class FilesOperationRunner {
 
   private serve(tree: FileTreeDescriptor): Promise<ServedTreeAccess> {
     const name = JSON.stringify(tree)
+    // A tree that is still served after a failed download is listed again, because it may have changed.
+    if (tree.kind !== 'sent') this.listings.set(name, this.treeOf(tree))
     const running = this.served.get(name)
     if (running !== undefined) return running
-    const served = this.server.serve(this.sourceOf(tree))
+    const served = this.server.serve(this.sourceOf(tree, name))
     this.served.set(name, served)
-    served.catch(() => this.served.delete(name))
+    served.catch(() => this.forgetServed(name))
     return served
   }
 
-  /** Returns a function that lists the tree for each transfer. A mutable tree is first listed right now, so that errors reach the node. */
-  private sourceOf(tree: FileTreeDescriptor): TreeSource {
+  /** Returns a function that lists the tree for each transfer. */
+  private sourceOf(tree: FileTreeDescriptor, name: string): TreeSource {
     // A worker of version 0.2 (protocol 1) does not retry when a file has changed, so the snapshot is refreshed first.
     if (tree.kind === 'sent')
       return (hello) => this.folders.of(tree, hello.version === 1).serve(hello, tree.isForKeeper === true)
-    let listed: ServedTree | undefined = this.treeOf(tree)
     return () => {
-      const served = listed ?? this.treeOf(tree)
-      listed = undefined
+      const served = this.listings.get(name) ?? this.treeOf(tree)
+      this.listings.delete(name)
       return served
     }
   }
@@ -226,13 +263,13 @@ export class FilesOperationRunner {
   private treeOf(tree: Exclude<FileTreeDescriptor, { kind: 'sent' }>): ServedTree {
     switch (tree.kind) {
       case 'held':
-        return this.copies.heldTree(tree.execution)
+        return this.trees.heldTree(tree.execution)
       case 'made':
-        return this.copies.madeTree(tree.execution)
+        return this.trees.madeTree(tree.execution)
       case 'live':
-        return this.copies.liveTree(tree)
+        return this.trees.liveTree(tree)
       case 'complete':
-        return this.copies.checkpointTree(tree.execution, tree.below)
+        return this.trees.checkpointTree(tree.execution, tree.below)
       case 'checkpoints':
         return this.checkpoints.tree(tree.task)
       case 'pending':
@@ -246,8 +283,13 @@ export class FilesOperationRunner {
     }
   }
 
+  private forgetServed(name: string): void {
+    this.served.delete(name)
+    this.listings.delete(name)
+  }
+
   private async stopServing(id: string): Promise<null> {
-    for (const [name, served] of this.served) if ((await served).id === id) this.served.delete(name)
+    for (const [name, served] of this.served) if ((await served).id === id) this.forgetServed(name)
     this.server.stopServing(id)
     return null
   }
@@ -261,8 +303,7 @@ export class FilesOperationRunner {
   }
 
   private forget(what: FilesOpRequest<'forget'>): null {
-    if ('execution' in what) this.copies.forget(what.execution, what.isHome === true)
-    else if (what.only === 'snapshot') this.store.end(what.task)
+    if (what.only === 'snapshot') this.store.end(what.task)
     else {
       if (what.only === undefined) this.store.sent.forget(what.task)
       this.folders.forget(what.task)
@@ -284,12 +325,13 @@ export class FilesOperationRunner {
     const stored = this.store.content.list()
     return {
       ...kept,
+      results: kept.results.filter(hasFiles),
       stored: { files: stored.length, bytes: Math.round(stored.reduce((sum, { bytes }) => sum + bytes, 0)) },
     }
   }
 
   private async cleanUp(request: CleanUpRequest): Promise<CleanUpSummary> {
-    await this.copies.collectAllBut(request.executions)
+    await this.collection.collectAllBut(request.executions)
     removeUnusedPacks(this.folder, request.unfinished ?? request.tasks)
     const ofKeeper = await this.keeperCopies.cleanUp(request)
     const cleaned = await this.kept.cleanUp(request)

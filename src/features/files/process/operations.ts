@@ -111,6 +111,7 @@ export const pathLeftOnWorkerSchema = z.strictObject({
     'hard_link',
     'mode',
     'recent',
+    'git_failed',
   ]),
 })
 export type PathLeftOnWorker = z.infer<typeof pathLeftOnWorkerSchema>
@@ -158,6 +159,7 @@ const keptSchema = z.strictObject({
       ...size,
       sinceUnixMs: count,
       leftMs: count,
+      isUncollected: z.boolean().optional(),
     }),
   ),
   stored: z.strictObject(size).optional(),
@@ -165,6 +167,8 @@ const keptSchema = z.strictObject({
   /** The free space for more files. Copies that can be evicted count as free. */
   roomBytes: count,
 })
+
+const ofExecution = { request: z.strictObject({ execution: z.string() }), result: z.null() }
 
 export const FILES_PROCESS_OPERATIONS = {
   /** Scans the user's folder, and stores the snapshot until `forget`. */
@@ -241,7 +245,7 @@ export const FILES_PROCESS_OPERATIONS = {
     result: z.string(),
   },
   stopServing: { request: z.strictObject({ id: z.string() }), result: z.null() },
-  /** Updates a workspace to match the tree that the submitter serves. Idempotent. */
+  /** Updates a workspace to match the tree that the submitter serves. It can be repeated after `release`. */
   fill: {
     request: z.strictObject({
       workspace: z.string(),
@@ -252,6 +256,8 @@ export const FILES_PROCESS_OPERATIONS = {
       /** The key of a server, whose data an update leaves in place. */
       server: z.string().optional(),
       syncsLater,
+      /** The copy is complete only after `restore`, and `start` follows that. */
+      startsLater: z.boolean().optional(),
       /** The earlier execution from whose files this attempt resumes. */
       resumes: z.strictObject({ execution: z.string(), checkpoint: z.string() }).optional(),
     }),
@@ -265,9 +271,18 @@ export const FILES_PROCESS_OPERATIONS = {
       notices: paths.optional(),
     }),
   },
-  /** The copy that an earlier attempt of a task with `--restart always` has filled, if there is one. */
+  start: ofExecution,
+  /** Lets go of the copy of an execution whose command has not started. */
+  release: ofExecution,
+  /** Notes the refs of git in an execution's copy, so that `collect` finds its commits. */
+  recordRefs: ofExecution,
+  /** Deletes results that their submitter has downloaded. */
+  acknowledge: ofExecution,
+  /** Deletes results that nobody wants, collected or not. */
+  deleteResults: ofExecution,
+  /** The copy that an execution still holds with the files of earlier attempts or other array members, if there is one. */
   reenter: {
-    request: z.strictObject({ execution: z.string() }),
+    request: z.strictObject({ workspace: z.string().optional(), execution: z.string() }),
     result: z.strictObject({ folder: z.string(), git: gitStateSchema.optional(), ...neighbours }).nullable(),
   },
   deleteServerCopy: { request: z.strictObject({ server: z.string() }), result: z.null() },
@@ -361,6 +376,8 @@ export const FILES_PROCESS_OPERATIONS = {
       deleted: paths,
       /** The number of new empty folders. */
       folders: count.optional(),
+      /** The results have a git bundle. `head`: it moves the branch that was checked out. */
+      commits: z.enum(['refs', 'head']).optional(),
       stays: z.array(pathLeftOnWorkerSchema).optional(),
     }),
   },
@@ -471,7 +488,8 @@ export const FILES_PROCESS_OPERATIONS = {
   endRelay: { request: z.strictObject({ id: z.string() }), result: z.null() },
   /** Downloads a task's new or changed checkpoint files. @returns the path of the newest one, or `null` if none changed. */
   syncCheckpoints: {
-    request: z.strictObject({ task: z.string(), from: sourceSchema }),
+    /** With `isFirst`, all count as changed, because the answer to an earlier call may have been lost. */
+    request: z.strictObject({ task: z.string(), from: sourceSchema, isFirst: z.boolean().optional() }),
     result: z.string().nullable(),
   },
   /** Lists the checkpoints that a running command has finished writing. Only used for version 0.2 submitters. */
@@ -485,11 +503,7 @@ export const FILES_PROCESS_OPERATIONS = {
     result: z.null(),
   },
   forget: {
-    request: z.union([
-      z.strictObject({ task: z.string(), only: z.enum(['snapshot', 'checkpoints']).optional() }),
-      /** `isHome`: the results were downloaded, and are moved back into their copy for the next command. */
-      z.strictObject({ execution: z.string(), isHome: z.boolean().optional() }),
-    ]),
+    request: z.strictObject({ task: z.string(), only: z.enum(['snapshot', 'checkpoints']).optional() }),
     result: z.null(),
   },
   /** Lists the stored folder copies and results. Each `id` is a directory name on disk. */

@@ -1,13 +1,20 @@
 /** Persists the manifests of file trees: the folder that was uploaded with a task, and the results of an execution. */
 
-import { existsSync, mkdirSync, readFileSync } from 'node:fs'
+import { existsSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { z } from 'zod'
-import { bytesSchema, CodedError, decode, encode, tryOrUndefined } from '../../../base/index.ts'
+import { bytesSchema, CodedError, decode, encode } from '../../../base/index.ts'
 import { replaceFileSync } from '../../../os/index.ts'
 import { decodeManifest, type Entry, encodeManifest } from '../core/index.ts'
 import { isBlank } from './damage.ts'
-import { escapeIdAsFolderName, removeTree, statIfExists, toDamageError, writeViaRename } from './disk.ts'
+import {
+  decodeFileIfValid,
+  escapeIdAsFolderName,
+  removeTree,
+  statIfExists,
+  toDamageError,
+  writeViaRename,
+} from './disk.ts'
 import { pathLeftOnWorkerSchema } from './operations.ts'
 import { submissionOrderSchema, treeMetadataSchema } from './transfer/wire.ts'
 
@@ -33,6 +40,7 @@ const noticesSchema = z.object({
   completeUntilMs: z.number().optional(),
   /** The paths that the command wrote but that are left on the worker, not downloaded. */
   stays: z.array(pathLeftOnWorkerSchema).optional(),
+  commits: z.enum(['refs', 'head']).optional(),
   /** The results that had already lost their content when they were listed. Absent up to version 0.4, which did not sync results. */
   damaged: z.array(z.string()).optional(),
 })
@@ -98,8 +106,8 @@ export class TreeManifestStore {
   /** @returns `undefined` if the manifest is missing or damaged. */
   find(id: string): StoredFileTree | undefined {
     if (this.newest?.id === id && existsSync(this.fileOf(id))) return this.newest.tree
-    return tryOrUndefined(() => {
-      const tree = decode(treeSchema, readFileSync(this.fileOf(id)), 'kept manifest')
+    return decodeFileIfValid(this.fileOf(id), (bytes) => {
+      const tree = decode(treeSchema, bytes, 'kept manifest')
       return { ...tree, entries: decodeManifest(tree.manifest) }
     })
   }
@@ -108,7 +116,7 @@ export class TreeManifestStore {
   get(id: string): StoredFileTree {
     const tree = this.find(id)
     if (tree !== undefined) return tree
-    throw existsSync(this.fileOf(id))
+    throw statIfExists(this.fileOf(id))
       ? toDamageError('the list of files')
       : new CodedError('files.forgotten', { id })
   }

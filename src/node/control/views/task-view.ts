@@ -34,6 +34,8 @@ export const taskState = z.enum(TASK_STATES)
 const fallback = z.enum(['local', 'none', 'wait'])
 
 const filesCount = { files: count, bytes: count }
+/** With `isUncollected`, a worker has not counted all of them. */
+const resultsCount = { ...filesCount, isUncollected: optional(z.boolean()) }
 
 export type DownloadStateView = DownloadState
 
@@ -195,7 +197,7 @@ export const taskSchema = z.object({
        * Result files still on `node` from the last interrupted attempt, if the task ended without other results. For a task array: its
        * members' files; `expected` counts the members whose files will arrive automatically.
        */
-      unfetched: optional(z.object({ node: nodeIdField, ...filesCount, expected: optional(count) })),
+      unfetched: optional(z.object({ node: nodeIdField, ...resultsCount, expected: optional(count) })),
       /** The command has ended, and the first download of its results has not. */
       isArriving: optional(z.boolean()),
       /** Human-readable warnings about how the attempts' files differed from what the user may expect. */
@@ -261,7 +263,7 @@ export const taskDetailSchema = taskSchema.extend({
         /** A human-readable description of how the attempt ended. Absent until its node has reported the end. */
         end: optional(text),
         exitCode: optional(number),
-        files: optional(z.object(filesCount)),
+        files: optional(z.object(resultsCount)),
         /** The download state of this attempt's files. Set once they have been fetched or deleted. */
         home: optional(downloadStateSchema),
       }),

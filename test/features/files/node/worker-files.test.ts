@@ -10,6 +10,7 @@ import { WorkerFiles } from '../../../../src/features/files/node/worker-files.ts
 import type { FilesClient } from '../../../../src/features/files/process/index.ts'
 import { Rpc } from '../../../../src/node/peers/rpc.ts'
 import type { OfferRecord, Outcome } from '../../../../src/task/index.ts'
+import { UNCOLLECTED_RESULTS } from '../../../../src/task/index.ts'
 import { VirtualNetwork, VirtualTransport } from '../../../node/support/virtual-network.ts'
 import { Incarnation, VirtualTime } from '../../../node/support/virtual-time.ts'
 
@@ -36,6 +37,8 @@ beforeEach(() => {
   files = new WorkerFiles({
     transport,
     scheduler: life,
+    lastingScheduler: life,
+    isGuest: () => false,
     logger: silentLogger,
     makeSpace: async () => false,
     onEnded: () => undefined,
@@ -68,29 +71,42 @@ describe('the results of a command that has ended are put aside', () => {
   })
 
   it('when a full disk has room again', async () => {
-    errors = [...Array.from({ length: 20 }, () => 'files.disk_full' as const), undefined]
+    errors = [...Array.from({ length: 4 }, () => 'files.disk_full' as const), undefined]
     await collectFor(MINUTE_MS)
     expect(outcome).toEqual(ALL)
   })
 })
 
-describe('this fails with the reason', () => {
-  it('when a disk stays full', async () => {
-    errors = ['files.disk_full']
-    await collectFor(MINUTE_MS)
-    expect(outcome).toBeUndefined()
-    await time.run(10 * MINUTE_MS)
-    expect(outcome).toMatchObject({ code: 'files.disk_full' })
-  })
+describe('results are reported as uncollected, and collected later without being asked', () => {
+  it.each(['files.disk_full', 'files.unwritable', 'internal'] as const)(
+    'after ten seconds of %s',
+    async (code) => {
+      errors = [code]
+      await collectFor(11_000)
+      expect(outcome).toEqual(UNCOLLECTED_RESULTS)
+      expect(files.needs().executions).toHaveLength(1)
+      errors = [undefined]
+      await time.run(MINUTE_MS)
+      expect(files.needs().executions).toEqual([])
+    },
+  )
 
-  it('at once when the worker stops, or when another try cannot help', async () => {
+  it('at once when the worker stops', async () => {
     errors = ['files.disk_full']
     unwanted.abort()
     await collectFor(10)
-    expect(outcome).toMatchObject({ code: 'files.disk_full' })
-    errors = ['files.unwritable']
-    unwanted = new AbortController()
-    await collectFor(10)
-    expect(outcome).toMatchObject({ code: 'files.unwritable' })
+    expect(outcome).toEqual(UNCOLLECTED_RESULTS)
+  })
+
+  it('while a process of the command may still write', async () => {
+    let isAlive = true
+    errors = [undefined]
+    const end = { cause: 'exited', mayStillWrite: () => isAlive } as const
+    expect(await files.collect(RECORD, end, unwanted.signal)).toEqual(UNCOLLECTED_RESULTS)
+    await time.run(MINUTE_MS)
+    expect(files.needs().executions).toHaveLength(1)
+    isAlive = false
+    await time.run(MINUTE_MS)
+    expect(files.needs().executions).toEqual([])
   })
 })

@@ -97,3 +97,17 @@ test('a later sync reports its failure', async () => {
 
   expect(barrier.trusts(file)).toBe(false)
 })
+
+test('a failed sync fails each operation whose paths it has taken along, and their next try syncs them', async () => {
+  const [syncOwn, syncOther] = [barrier.begin(folder), barrier.begin('/other')]
+  const file = write('model')
+  vi.mocked(syncPath).mockRejectedValue(errorWith('EIO'))
+  await expect(syncOther()).rejects.toThrow()
+  await expect(syncOwn()).rejects.toMatchObject({ code: 'files.unwritable' })
+  await barrier.begin('/other')()
+
+  vi.mocked(syncPath).mockReset()
+  await barrier.begin(folder)()
+
+  expect(syncPath).toHaveBeenCalledWith(file)
+})

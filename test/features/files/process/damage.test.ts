@@ -1,4 +1,5 @@
 /** Stores as a power cut leaves them if nothing was synced, as up to version 0.4. desk submits, nas keeps, and attic works. */
+
 import { globSync, lstatSync, readFileSync, rmSync, truncateSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest'
@@ -6,6 +7,7 @@ import { LIMITS, rangesOfTask } from '../../../../src/base/index.ts'
 import { exitCodeOfTask } from '../../../../src/cli/exit-code.ts'
 import { formatDownloadSummary } from '../../../../src/cli/render/files.ts'
 import { KeeperFiles } from '../../../../src/features/files/node/keeper-files.ts'
+import { readCopyState } from '../../../../src/features/files/process/copies/state-file.ts'
 import { TransferredTreeRecord } from '../../../../src/features/files/process/transfer/tree-record.ts'
 import type { TaskView } from '../../../../src/node/control/index.ts'
 import { type Begun, Household } from './household.ts'
@@ -81,7 +83,13 @@ const fetchFromKeeper = (task: string) =>
     mesh.call('desk', 'bringPending', { task, folder: mesh.folder, from, label: 'nas', node: 'nas' }),
   )
 
-const fetchCheckpoints = ({ task }: Begun) =>
+async function fetchCheckpoints(begun: Begun) {
+  await pollCheckpoints(begun)
+  vi.spyOn(Date, 'now').mockReturnValue(Date.now() + LIMITS.checkpointObservedMs)
+  await pollCheckpoints(begun).finally(() => vi.restoreAllMocks())
+}
+
+const pollCheckpoints = ({ task }: Begun) =>
   mesh.served('attic', { kind: 'complete', execution: task, below: 'ckpt' }, (from) =>
     mesh.call('desk', 'syncCheckpoints', { task, from }),
   )
@@ -131,7 +139,6 @@ test('a damaged manifest of a snapshot is named', async () => {
 test('a worker compares a copy that was not synced, and reads nothing of one that was', async () => {
   const { begun } = await mesh.run('attic', () => undefined)
   damageRecorded('attic/workspaces/*/.populi/placed', begun.folder, 'train.sh')
-  zero('attic/workspaces/*/.populi/{name,last}')
   mesh.restart('attic')
   await mesh.run('attic', (copy) => expect(read('train.sh', copy)).toBe(SCRIPT))
   mesh.restart('attic')
@@ -284,7 +291,9 @@ test.each(['placed', 'changes'])(
     truncateSync(join(begun.folder, 'results.csv'), 5)
     // A cut does not touch the file, so its change time is from before the command.
     const beganMs = changedMs('results.csv') + 1
-    for (const file of find(`attic/workspaces/*/.populi/{filled,${record}}`))
+    for (const file of find('attic/workspaces/*/.populi/state'))
+      writeFileSync(file, JSON.stringify({ ...readCopyState(file), filledMs: beganMs }))
+    for (const file of find(`attic/workspaces/*/.populi/${record}`))
       utimesSync(file, beganMs / 1000, beganMs / 1000)
     do write(begun.folder, { 'new.log': 'step 1\n' })
     while (changedMs('new.log') <= beganMs + 1)
@@ -317,6 +326,16 @@ test('a checkpoint that is damaged on its worker does not replace the stored one
   zero('attic/workspaces/*/project/ckpt/last.pt')
   await mesh.reboot('attic')
   await fetchCheckpoints(begun)
+  expect(read('desk/checkpoints/1/complete/last.pt', mesh.root)).toBe(MODEL)
+})
+
+test('a checkpoint that one poll sees empty and with its old time does not replace the stored one', async () => {
+  const begun = await mesh.begin('attic', await mesh.submit())
+  write(begun.folder, { 'ckpt/last.pt': MODEL })
+  await fetchCheckpoints(begun)
+  write(begun.folder, { 'ckpt/last.pt': '' })
+  vi.spyOn(Date, 'now').mockReturnValue(Date.now())
+  await pollCheckpoints(begun).finally(() => vi.restoreAllMocks())
   expect(read('desk/checkpoints/1/complete/last.pt', mesh.root)).toBe(MODEL)
 })
 

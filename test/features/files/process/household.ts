@@ -127,7 +127,7 @@ export class Household {
     const home = await this.served(worker, { kind: 'held', execution: task }, (from) =>
       this.call('desk', 'bringHome', { ...request, from }),
     )
-    if (isReleased) await this.call(worker, 'forget', { execution: task, isHome: true })
+    if (isReleased) await this.call(worker, 'acknowledge', { execution: task })
     if (more.bytesMax === undefined) await this.call('desk', 'forget', { task })
     return home
   }

@@ -97,6 +97,7 @@ test.each([3, 4])(
     for (const last of [1, 2]) {
       write(pair.folder, { mixed: mixed.fill(last, MiB, 2 * MiB), empty: '' })
       const { folder } = await pair.fill({ ...(await pair.offer()), version })
+      await pair.target.call('release', { execution: pair.execution('first') })
       expect(readFileSync(join(folder, 'mixed')).equals(mixed)).toBe(true)
     }
   },

@@ -3,14 +3,18 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { DAY_MS, LIMITS } from '../../../../src/base/index.ts'
+import { HeldResults } from '../../../../src/features/files/process/copies/held-results.ts'
 import { TaskFileStorage } from '../../../../src/features/files/process/copies/task-file-storage.ts'
+import { Workspaces } from '../../../../src/features/files/process/copies/workspaces.ts'
 
 let folder: string
+let held: HeldResults
 let kept: TaskFileStorage
 
 beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), 'populi-kept-'))
-  kept = new TaskFileStorage(folder)
+  held = new HeldResults(join(folder, 'held'))
+  kept = new TaskFileStorage(folder, new Workspaces(join(folder, 'workspaces')), held)
 })
 
 afterEach(() => rmSync(folder, { recursive: true }))
@@ -82,7 +86,7 @@ it('deletes results that nobody has fetched in time, and not the others', async 
   }
   makeOld('held/1-1-a/manifest', LIMITS.resultsKeptMs + DAY_MS)
   for (const id of ['2-2-b', '3-3-c']) makeOld(`held/${id}/manifest`, LIMITS.cancelledResultsKeptMs + DAY_MS)
-  kept.keepUntil('2-2-b', Date.now() - 1)
+  held.keepUntil('2-2-b', Date.now() - 1)
   expect((await kept.cleanUp(NOTHING)).results.sort()).toEqual(['1-1-a', '2-2-b'])
   expect(['1-1-a', '2-2-b', '3-3-c'].map((id) => exists(`held/${id}`))).toEqual([false, false, true])
   expect(exists('deleted')).toBe(false)
@@ -114,7 +118,7 @@ it('deletes nothing that only the wall clock calls old', async () => {
   const paths = ['held/1-1-a/manifest', 'held/2-2-b/manifest', 'sent/1', 'checkpoints/1', 'copies/a']
   for (const path of paths) write(path)
   for (const path of paths) makeOld(path, 3000 * DAY_MS)
-  kept.keepUntil('2-2-b', 1)
+  held.keepUntil('2-2-b', 1)
   await kept.cleanUp({ ...NOTHING, clockSpans: [{ fromUnixMs: Date.now() - 60_000, toUnixMs: Date.now() }] })
   expect(paths.filter(exists)).toEqual(paths)
 })

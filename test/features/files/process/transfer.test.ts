@@ -163,7 +163,7 @@ test('two commands in the same folder at a time get a workspace each, and the ne
   const second = await pair.fill(from, { execution: 'second' })
   expect(second.folder).not.toBe(first.folder)
   expect(await pair.fill(from, { execution: 'first' })).toMatchObject({ folder: first.folder })
-  await pair.target.call('forget', { execution: pair.execution('first') })
+  await pair.target.call('release', { execution: pair.execution('first') })
   expect(await pair.fill(from, { execution: 'third' })).toMatchObject({ folder: first.folder })
 })
 

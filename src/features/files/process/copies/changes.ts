@@ -33,7 +33,7 @@ import {
   toCopiedMode,
   WAL_SUFFIX,
 } from '../../core/index.ts'
-import { makeLink, makeWritable, statIfExists, staysInsideFolder } from '../disk.ts'
+import { makeLink, makeWritable, statIfExists, staysInsideFolder, unlessMissing } from '../disk.ts'
 import { type FolderTimes, readFolderTimes } from '../folder-times.ts'
 import type { PathLeftOnWorker } from '../operations.ts'
 import {
@@ -80,14 +80,16 @@ interface Scope {
   readonly below?: string
   /** The command's processes have all exited, so the scan may safely fix permissions and invalid file names. */
   readonly hasEnded?: boolean
+  /** A folder that may not be read is an error, and not one that a running command has closed for the moment. */
+  readonly isStrict?: boolean
 }
 
 export function findCopyChanges(
   folder: string,
   before: CopyBaseline,
-  { below, hasEnded = false }: Scope,
+  { below, hasEnded = false, isStrict = hasEnded }: Scope,
 ): Changes {
-  const scan = new Scan(folder, before, hasEnded)
+  const scan = new Scan(folder, before, hasEnded, isStrict)
   if (below === undefined) scan.enter('', 'all')
   else if (staysInsideFolder(folder, below) && statIfExists(`${folder}/${below}`)?.isDirectory() === true)
     scan.enter(below, 'all')
@@ -114,10 +116,11 @@ class Scan {
   private readonly kept: ReadonlySet<string>
   private readonly beganMs: number
   private readonly hasEnded: boolean
+  private readonly isStrict: boolean
   private readonly before: CopyBaseline
   private readonly roots: readonly string[]
 
-  constructor(folder: string, before: CopyBaseline, hasEnded: boolean) {
+  constructor(folder: string, before: CopyBaseline, hasEnded: boolean, isStrict: boolean) {
     const { placed, folders = [], keep, kept, beganMs = 0 } = before
     this.before = before
     this.folder = folder
@@ -126,6 +129,7 @@ class Scan {
     this.kept = new Set(kept)
     this.beganMs = beganMs
     this.hasEnded = hasEnded
+    this.isStrict = isStrict
     this.roots = [folder, realpathSync.native(folder)]
   }
 
@@ -195,7 +199,7 @@ class Scan {
     if (now.isFile() && this.hasEnded && (now.mode & 0o400) === 0) this.stays.push({ path, because: 'mode' })
     if (now.isFile())
       return void this.entries.push(privateIfClosedToOthers(fileEntry(now, path, Date.now()), now))
-    const text = now.isSymbolicLink() ? tryOrUndefined(() => readlinkSync(location)) : undefined
+    const text = now.isSymbolicLink() ? unlessMissing(() => readlinkSync(location), ['EINVAL']) : undefined
     if (text === undefined) return
     const target = toPortableLinkTarget(path, text, this.roots)
     if (target === undefined) this.stays.push({ path, because: 'leads_out' })
@@ -230,9 +234,14 @@ class Scan {
     return false
   }
 
-  /** Lists a folder. Returns `[]` on an error, because a running command may delete the folder at any moment. */
+  /** Lists a folder. A running command may delete or close it at any moment, and a cache may be too deep. */
   private read(path: string): Dirent[] {
-    return tryOrUndefined(() => readdirSync(`${this.folder}/${path}`, { withFileTypes: true })) ?? []
+    return (
+      unlessMissing(
+        () => readdirSync(`${this.folder}/${path}`, { withFileTypes: true }),
+        ['EACCES', 'ENAMETOOLONG', 'ELOOP'],
+      ) ?? []
+    )
   }
 
   /** Lists a folder, sorted by UTF-16 code units. After the command ends, also renames non-UTF-8 names, which cannot be transferred. */
@@ -248,7 +257,7 @@ class Scan {
         isDirectory: () => statIfExists(location + name)?.isDirectory() === true,
       }))
     const read = (): Dirent[] =>
-      this.hasEnded ? readdirSync(location, { withFileTypes: true }) : this.read(path)
+      this.isStrict ? readdirSync(location, { withFileTypes: true }) : this.read(path)
     let found = read()
     if (this.hasEnded && found.some(({ name }) => name.includes('\uFFFD'))) {
       for (const name of readdirSync(location, { encoding: 'buffer' })) {

@@ -1,9 +1,6 @@
-/** Syncs what running commands have written into a folder copy. Few programs sync their own files. */
-import { writeFileSync } from 'node:fs'
 import { LIMITS } from '../../../../base/index.ts'
 import { type Entry, isFile, stampsToNumbers } from '../../core/index.ts'
 import { syncDisk, type WriteBarrier } from '../barrier.ts'
-import { setOwnMtime } from '../disk.ts'
 import { type CopyBaseline, findCopyChanges } from './changes.ts'
 import { LOG_FILE_PATTERN } from './resumed-files.ts'
 import type { Workspace } from './workspaces.ts'
@@ -17,6 +14,8 @@ export class RunningCopySync {
   private readonly barrier: WriteBarrier
   /** The versions that the last scan has found and synced. */
   private synced: ReadonlySet<string> = new Set()
+  /** When a poll first saw each current version of a checkpoint file. */
+  private firstSeenMs: ReadonlyMap<string, number> = new Map()
   private scannedPaths = 0
 
   constructor(barrier: WriteBarrier) {
@@ -30,22 +29,24 @@ export class RunningCopySync {
   }
 
   /** Syncs the checkpoints in `below` before they count as complete, and with each new one the other files, which a resumed attempt gets too. */
-  async syncCheckpoints(
-    { folder, stateFile }: Workspace,
-    before: CopyBaseline,
-    below: string,
-  ): Promise<void> {
+  async syncCheckpoints({ folder }: Workspace, before: CopyBaseline, below: string): Promise<void> {
     const nowMs = Date.now()
-    const due = findCopyChanges(folder, before, { below })
-      .entries.filter(isFile)
+    const files = findCopyChanges(folder, before, { below }).entries.filter(isFile)
+    this.firstSeenMs = new Map(
+      files.map(versionOf).map((version) => [version, this.firstSeenMs.get(version) ?? nowMs]),
+    )
+    const due = files
       .filter(
         (one) => nowMs - one.mtimeMs >= LIMITS.checkpointSettledMs / 2 && !this.synced.has(versionOf(one)),
       )
       .map(({ path }) => path)
     if (due.some((path) => !LOG_FILE_PATTERN.test(path))) await this.scanAndSync(folder, before)
     else if (due.length > 0) await this.barrier.add(folder, due).sync()
-    writeFileSync(stateFile('synced'), '')
-    setOwnMtime(stateFile('synced'), nowMs)
+  }
+
+  /** A file's own time does not prove that: while ext4 truncates one, it shows the new size with the old time, and is not open yet. */
+  hasStayedUnchanged(entry: Entry): boolean {
+    return Date.now() - (this.firstSeenMs.get(versionOf(entry)) ?? Date.now()) >= LIMITS.checkpointObservedMs
   }
 
   private async scanAndSync(folder: string, before: CopyBaseline): Promise<void> {

@@ -100,13 +100,12 @@ export interface Filling {
  * @param except the change times of the files that the worker remembers.
  */
 export function greetForCopy(
-  { stateFile }: Workspace,
+  { state: { filledMs } }: Workspace,
   record: FolderCopyIndex,
   revision: string | undefined,
   except: number[],
 ): Greeting {
   const { paths } = record.focus() ?? {}
-  const filledMs = statIfExists(stateFile('filled'))?.mtimeMs
   // Files that were fresh at the last upload are compared once more.
   const withinMs = filledMs && Date.now() - filledMs + 2 * LIMITS.folderFreshMs
   const changes = paths && record.hash ? { since: record.hash, paths } : undefined
@@ -315,8 +314,10 @@ class Copy {
  * Chooses mtimes so that build tools notice updated files. A file edited while the previous command was still building would look older
  * than the build output, so it gets that command's end time. The order of the mtimes is preserved.
  */
-export function mtimesFor({ stateFile }: Workspace, { files }: FolderChanges): MtimeChooser | undefined {
-  const endedMs = statIfExists(stateFile('ended'))?.mtimeMs
+export function mtimesFor(
+  { state: { endedMs } }: Workspace,
+  { files }: FolderChanges,
+): MtimeChooser | undefined {
   if (endedMs === undefined) return undefined
   const older = files.filter(({ entry, present }) => present !== undefined && entry.mtimeMs <= endedMs)
   const ranks = new Map(

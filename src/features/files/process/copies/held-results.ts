@@ -4,13 +4,16 @@
  *   <execution>/tree       the files
  *   <execution>/manifest   their list
  *   <execution>/place      the workspace that they came from
+ *   <execution>/until      marks the results of a cancelled task; only versions up to 0.4 read the time in it
  */
-import { existsSync, writeFileSync } from 'node:fs'
+
+import { writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
+import { LIMITS } from '../../../../base/index.ts'
 import { type FileEntry, haveSameStamps, isFile } from '../../core/index.ts'
 import { WriteBarrier } from '../barrier.ts'
 import { endsInZeros, renameDamaged } from '../damage.ts'
-import { readNonEmptyText, statIfExists } from '../disk.ts'
+import { listFolderIfExists, readNonEmptyText, statIfExists } from '../disk.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
 import type { TreeMetadata } from '../transfer/wire.ts'
 import { type StoredFileTree, TreeManifestStore } from '../tree-manifests.ts'
@@ -31,6 +34,20 @@ export class HeldResults extends TreeManifestStore {
     writeFileSync(join(this.folderOf(execution), 'place'), place)
   }
 
+  list(): string[] {
+    return listFolderIfExists(this.root).map(decodeURIComponent)
+  }
+
+  keepUntil(execution: string, unixMs: number): void {
+    writeFileSync(join(this.folderOf(execution), 'until'), String(unixMs))
+  }
+
+  keptMsOf(execution: string): number {
+    return statIfExists(join(this.folderOf(execution), 'until'))
+      ? LIMITS.cancelledResultsKeptMs
+      : LIMITS.resultsKeptMs
+  }
+
   sync(execution: string, { entries }: StoredFileTree): Promise<void> {
     const [folder, top] = [this.folderOf(execution), dirname(this.root)]
     return new WriteBarrier()
@@ -46,7 +63,7 @@ export class HeldResults extends TreeManifestStore {
   /** Lists the files again if their manifest was lost. What the command has deleted cannot be known any more. */
   rebuild(execution: string, about: TreeMetadata): void {
     const folder = this.treeFolderOf(execution)
-    if (!existsSync(folder)) return
+    if (statIfExists(folder) === undefined) return
     const entries = walk(folder).map((entry) => withPrivacy(folder, entry))
     const damaged = entries
       .filter(isFile)

@@ -22,32 +22,29 @@ export function readRestoredResults({ stateFile }: Workspace): Map<string, Trans
   return files
 }
 
-/** Moves results from the `held` folder back into the folder copy, skipping paths that exist there. @returns the moved files. */
+/** Moves results from the `held` folder back into the folder copy, skipping paths that exist there. */
 export function restoreResultsToCopy(
-  { folder, stateFile }: Workspace,
+  { folder, stateFile }: Pick<Workspace, 'folder' | 'stateFile'>,
   held: string,
   files: readonly FileEntry[],
-): FileEntry[] {
+): void {
   const lines: string[] = []
-  const moved = files.filter((entry) => {
+  for (const entry of files) {
     const to = `${folder}/${entry.path}`
     try {
-      if (!staysInsideFolder(folder, entry.path) || statIfExists(to) !== undefined) return false
+      if (!staysInsideFolder(folder, entry.path) || statIfExists(to) !== undefined) continue
       mkdirSync(dirname(to), { recursive: true })
       renameSync(`${held}/${entry.path}`, to)
       lines.push(JSON.stringify([entry.path, [...stampsToNumbers(entry), ...stampsToNumbers(lstatSync(to))]]))
-      return true
     } catch (thrown) {
       // A file that cannot be moved is uploaded again when it is needed.
       if (systemErrorCode(thrown) === '') throw thrown
-      return false
     }
-  })
+  }
   try {
     if (lines.length > 0) appendFileSync(stateFile('returned'), `\n${lines.join('\n')}`)
   } catch (thrown) {
     // If the disk is too full for this record, the next transfer compares the files by content.
     if (systemErrorCode(thrown) === '') throw thrown
   }
-  return moved
 }

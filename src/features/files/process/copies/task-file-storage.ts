@@ -1,39 +1,30 @@
 /** Lists and cleans up what the files process stores: folder copies, results that await download, and manifests of uploaded folders. */
 
-import {
-  existsSync,
-  lstatSync,
-  mkdirSync,
-  readdirSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs'
+import { lstatSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { basename, join, relative } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { type ClockSpan, LIMITS, measureAge, tryOrUndefined } from '../../../../base/index.ts'
-import { chooseDeletions, freeBytesForTaskFiles, isRepositoryName } from '../../core/index.ts'
 import {
-  escapeIdAsFolderName,
-  listFolderIfExists,
-  readDiskSpace,
-  readNonEmptyText,
-  removeTree,
-  removeTreeAsync,
-} from '../disk.ts'
-import type { CleanUpRequest, CleanUpSummary, StoredFilesListing } from '../operations.ts'
-
-/** The names of a workspace's state folder and of three files in it. They must match the layout in `Workspaces`. */
-const [STATE_FOLDER, HOLDER, NAME, SERVER] = ['.populi', 'execution', 'name', 'server']
-/** This file marks the results of a cancelled task. Only versions up to 0.4 read the expiry time in it. */
-const UNTIL = 'until'
+  chooseDeletions,
+  freeBytesForTaskFiles,
+  isRepositoryName,
+  mayDeleteCopy,
+  STATE_FOLDER_NAME,
+} from '../../core/index.ts'
+import { emptyTrash, escapeIdAsFolderName, listFolderIfExists, moveToTrash, readDiskSpace } from '../disk.ts'
+import type { CleanUpRequest, CleanUpSummary, FilesOpRequest, StoredFilesListing } from '../operations.ts'
+import type { HeldResults } from './held-results.ts'
+import type { Workspaces } from './workspaces.ts'
 
 export class TaskFileStorage {
   private readonly folder: string
+  private readonly workspaces: Workspaces
+  private readonly held: HeldResults
 
   /** @param folder the `files` subfolder of the node's data directory. */
-  constructor(folder: string) {
+  constructor(folder: string, workspaces: Workspaces, held: HeldResults) {
+    this.workspaces = workspaces
+    this.held = held
     this.folder = folder
   }
 
@@ -44,29 +35,40 @@ export class TaskFileStorage {
   ): Promise<StoredFilesListing> {
     mkdirSync(this.folder, { recursive: true })
     const copies: StoredFilesListing['copies'] = []
-    for (const id of listFolderIfExists(this.at('workspaces'))) {
-      const name = readNonEmptyText(this.at('workspaces', id, STATE_FOLDER, NAME))
-      const usedUnixMs = changedAt(this.at('workspaces', id, STATE_FOLDER))
-      if (name === undefined || usedUnixMs === undefined) continue
-      const isTaken = this.holderOf(id) !== undefined
+    for (const { place: id, state } of this.workspaces.list()) {
       const root = this.at('workspaces', id)
+      const usedUnixMs = changedAt(join(root, STATE_FOLDER_NAME))
+      if (usedUnixMs === undefined) continue
+      const [{ name, server }, isTaken] = [state, !mayDeleteCopy(state, 'eviction')]
       const size = await sizeOnDisk(root, (path) => {
         if (isRepositoryName(basename(path))) onRepository?.(id, relative(root, path))
       })
-      const isOfServer = existsSync(join(root, STATE_FOLDER, SERVER))
-      copies.push({ id, name, usedUnixMs, isTaken, ...(isOfServer && { isOfServer }), ...size })
+      copies.push({ id, name, usedUnixMs, isTaken, ...(server && { isOfServer: true }), ...size })
     }
     const results: StoredFilesListing['results'] = []
-    for (const id of listFolderIfExists(this.at('held'))) {
-      const sinceUnixMs = changedAt(this.at('held', id, 'manifest'))
+    const uncollected = this.workspaces
+      .list()
+      .flatMap(({ state }) => (state.phase === 'collecting' ? state.holders : []))
+    for (const execution of new Set([...this.held.list(), ...uncollected])) {
+      const [id, holding] = [escapeIdAsFolderName(execution), this.workspaces.of(execution)?.state]
+      if (holding !== undefined && holding.phase !== 'collecting') continue
+      const sinceUnixMs = holding?.endedMs
+        ? Math.floor(holding.endedMs)
+        : changedAt(this.held.fileOf(execution))
       if (sinceUnixMs === undefined) continue
-      const keptMs = existsSync(this.at('held', id, UNTIL))
-        ? LIMITS.cancelledResultsKeptMs
-        : LIMITS.resultsKeptMs
+      const keptMs = this.held.keptMsOf(execution)
       const leftMs = Math.max(0, Math.ceil(keptMs - measureAge(clockSpans, sinceUnixMs)))
       const path = this.at('held', id, 'tree')
       const size = await sizeOnDisk(path)
-      results.push({ id, execution: decodeURIComponent(id), path, sinceUnixMs, leftMs, ...size })
+      results.push({
+        id,
+        execution,
+        path,
+        sinceUnixMs,
+        leftMs,
+        ...size,
+        ...(holding && { isUncollected: true }),
+      })
     }
     const disk = readDiskSpace(this.folder)
     return { copies, results, disk, roomBytes: Math.floor(freeBytesForTaskFiles({ copies, results, disk })) }
@@ -79,7 +81,7 @@ export class TaskFileStorage {
       if (ageMs(changedAt(this.at('copies', id))) > LIMITS.reusedRecordsKeptMs)
         rmSync(this.at('copies', id), { recursive: true })
     for (const id of listFolderIfExists(this.at('workspaces'))) {
-      const spare = this.at('workspaces', id, STATE_FOLDER, 'spare')
+      const spare = this.at('workspaces', id, STATE_FOLDER_NAME, 'spare')
       for (const file of listFolderIfExists(spare).map((name) => join(spare, name)))
         if (copiesMin > 0 || ageMs(lstatSync(file).ctimeMs) > LIMITS.reusedRecordsKeptMs) rmSync(file)
     }
@@ -87,55 +89,57 @@ export class TaskFileStorage {
     for (const kind of ['sent', 'checkpoints'] as const)
       for (const id of listFolderIfExists(this.at(kind)))
         if (!sent.has(id) && ageMs(changedAt(this.at(kind, id))) > LIMITS.sentFolderUnknownMsMax)
-          this.discard(kind, id)
+          moveToTrash(this.at(kind, id))
     const repositories: { id: string; path: string }[] = []
     const kept = await this.list(clockSpans, (id, path) => repositories.push({ id, path }))
     // After a lost connection, no execution holds a partly uploaded copy, but the retry still needs it.
     const isNeeded = (id: string): boolean => workspaces.some((workspace) => id.startsWith(workspace))
     const copies = kept.copies.map((copy) => ({ ...copy, isTaken: copy.isTaken || isNeeded(copy.id) }))
     const chosen = chooseDeletions({ ...kept, copies }, copiesMin)
-    // Check again that each copy is unused: a command may have claimed it while the sizes were measured.
-    const gone = copies.filter(({ id }) => chosen.copies.includes(id) && this.holderOf(id) === undefined)
-    for (const { id } of gone) this.discard('workspaces', id)
-    for (const id of chosen.results) this.discard('held', id)
-    await removeTreeAsync(this.at('deleted'))
+    // A command may have taken a copy while the sizes were measured.
+    const gone = copies.filter(
+      ({ id }) => chosen.copies.includes(id) && this.workspaces.delete(this.workspaces.at(id), 'eviction'),
+    )
+    const expired = kept.results.filter(({ id }) => chosen.results.includes(id))
+    for (const { execution } of expired) await this.deleteResults({ execution })
+    await emptyTrash(this.folder)
     return {
       copies: gone.length,
       bytes: gone.reduce((sum, { bytes }) => sum + bytes, 0),
       repositories: repositories
         .flatMap(({ id, path }) => (gone.some((copy) => copy.id === id) ? path : []))
         .slice(0, LIMITS.namedPathsMax),
-      results: kept.results.filter(({ id }) => chosen.results.includes(id)).map(({ execution }) => execution),
+      results: expired.filter(hasFiles).map(({ execution }) => execution),
     }
   }
 
-  /** Marks the results of a cancelled task, which expire sooner. */
-  keepUntil(execution: string, unixMs: number): void {
-    writeFileSync(this.at('held', escapeIdAsFolderName(execution), UNTIL), String(unixMs))
+  /** Results that are not collected go with their whole copy, because that needs no free space. */
+  deleteResults({ execution }: FilesOpRequest<'deleteResults'>): Promise<null> {
+    return this.workspaces.inTurn(execution, async () => {
+      const isInCopy = this.workspaces.delete(this.workspaces.of(execution), { resultsOf: execution })
+      this.held.forget(execution)
+      if (isInCopy) await emptyTrash(this.folder)
+      return null
+    })
   }
 
-  async deleteCopy(id: string): Promise<void> {
-    this.discard('workspaces', id)
-    await removeTreeAsync(this.at('deleted'))
-  }
-
-  private holderOf(id: string): string | undefined {
-    const read = (name: string): string | undefined =>
-      readNonEmptyText(this.at('workspaces', id, STATE_FOLDER, name))
-    return read(HOLDER) ?? read(SERVER)
-  }
-
-  /** Moves a folder to `deleted` for later removal. Deleting in place is slow and could expose a half-deleted folder. */
-  private discard(kind: 'workspaces' | 'held' | 'sent' | 'checkpoints', id: string): void {
-    mkdirSync(this.at('deleted'), { recursive: true })
-    removeTree(this.at('deleted', `${kind}-${id}`))
-    renameSync(this.at(kind, id), this.at('deleted', `${kind}-${id}`))
+  async deleteServerCopy({ server }: FilesOpRequest<'deleteServerCopy'>): Promise<null> {
+    this.workspaces.delete(
+      this.workspaces.findOrRuleOut((state) => state.server === server),
+      { dataOf: server },
+    )
+    await emptyTrash(this.folder)
+    return null
   }
 
   private at(...names: readonly string[]): string {
     return join(this.folder, ...names)
   }
 }
+
+/** An empty manifest only tells a submitter that asks that there is nothing. */
+export const hasFiles = ({ files, isUncollected }: StoredFilesListing['results'][number]): boolean =>
+  files > 0 || isUncollected === true
 
 const changedAt = (path: string): number | undefined => {
   const found = statSync(path, { throwIfNoEntry: false })

@@ -1,195 +1,235 @@
-import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { lstatSync, mkdirSync, renameSync, rmSync, utimesSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { LIMITS, limitExceeded } from '../../../../base/index.ts'
-import { replaceFileSync } from '../../../../os/index.ts'
-import { isOfAllAttempts, STATE_FOLDER_NAME as STATE_FOLDER } from '../../core/index.ts'
-import type { WriteBarrier } from '../barrier.ts'
+import { CodedError, LIMITS, limitExceeded } from '../../../../base/index.ts'
+import { syncPath } from '../../../../os/index.ts'
+import {
+  type CopyDeletion,
+  type CopyEvent,
+  type CopyState,
+  mayDeleteCopy,
+  newCopyState,
+  nextCopyState,
+  STATE_FOLDER_NAME as STATE_FOLDER,
+} from '../../core/index.ts'
 import {
   escapeIdAsFolderName,
   listFolderIfExists,
-  readNonEmptyText,
+  moveToTrash,
   requireFolderName,
-  writeViaRename,
+  statIfExists,
 } from '../disk.ts'
 import type { FilesOpRequest } from '../operations.ts'
+import { KeyedSerialQueue } from '../serial-queue.ts'
+import { readCopyState, writeCopyState } from './state-file.ts'
 
-export interface Workspace {
-  /** The name of this workspace's directory under `workspaces`. */
+/**
+ * A folder in which commands run. It remains afterwards, so that the next command from the same folder of the user finds most files in place.
+ *
+ *   <place>/<name>                 the folder, with the name that it has at its user
+ *   <place>/.populi/state          its record (`core/copy-state.ts`); the other files are lists of paths and refs
+ *   <place>/.populi/placed         the transferred files; `changes` has its deltas (`copy-index.ts`)
+ *   <place>/.populi/spare/         files removed from the folder, kept for reuse (`file-preloader.ts`)
+ *   <place>/.populi/kept           paths that stay in the folder although they were not uploaded
+ *   <place>/.populi/returned       results that were put back after their download
+ *   <place>/.populi/server-files   what an update has to know (`server-copy.ts`)
+ *   <place>/.populi/refs-<task>    the refs of git before a command (`commits.ts`)
+ */
+export class Workspace {
+  /** The name of its directory under `workspaces`. */
   readonly place: string
-  /** Returns the path of one of the workspace's state files, in `.populi` next to the folder. */
-  readonly stateFile: (
+  private readonly root: string
+  private current: CopyState
+  private synced: Promise<void> | undefined
+
+  constructor(root: string, state: CopyState) {
+    this.root = root
+    this.place = basename(root)
+    this.current = state
+  }
+
+  get state(): CopyState {
+    return this.current
+  }
+
+  /** The folder in which the command runs. */
+  get folder(): string {
+    return join(this.root, this.state.name)
+  }
+
+  /** The file that lists the files transferred into the folder. */
+  get record(): string {
+    return this.stateFile('placed')
+  }
+
+  readonly stateFile = (
     name:
+      | 'state'
+      | 'placed'
       | 'kept'
       | 'returned'
-      | 'filling'
-      | 'filled'
-      | 'ended'
-      | 'last'
-      | 'synced'
       | 'changes'
       | 'spare'
       | 'part'
-      | 'server-files',
-  ) => string
-  /** The folder in which the command runs. */
-  readonly folder: string
-  /** The path of the state file that lists the files transferred into the folder. */
-  readonly record: string
+      | 'server-files'
+      | `refs-${string}`,
+  ): string => join(this.root, STATE_FOLDER, name)
+
+  allows(event: CopyEvent): boolean {
+    return nextCopyState(this.state, event) !== undefined
+  }
+
+  /** Changes nothing if the write fails. @throws CodedError `internal` if the event is not allowed. */
+  apply(event: CopyEvent): void {
+    const next = nextCopyState(this.state, event)
+    if (next === undefined)
+      throw new CodedError('internal', { reason: `a copy that is ${this.state.phase} cannot ${event.type}` })
+    if (next !== this.state) this.save(next)
+  }
+
+  /** After a failure, only a new version can be synced, because the kernel reports a lost write once. */
+  syncState(): Promise<void> {
+    this.synced ??= syncPath(this.stateFile('state'))
+    return this.synced
+  }
+
+  /** Creates the folder, or gives it the name that it now has at its user. */
+  makeFolder(name: string): void {
+    if (name !== this.state.name) {
+      if (statIfExists(this.folder)) renameSync(this.folder, join(this.root, name))
+      this.save({ ...this.state, name })
+    }
+    mkdirSync(this.folder, { recursive: true })
+  }
+
+  /** Marks the copy as used. @returns the time by the clock that stamps its files, which lags behind `Date.now()`. */
+  touch(): number {
+    const folder = join(this.root, STATE_FOLDER)
+    utimesSync(folder, new Date(), new Date())
+    return lstatSync(folder).ctimeMs
+  }
+
+  private save(state: CopyState): void {
+    writeCopyState(this.stateFile('state'), state)
+    this.synced = undefined
+    this.current = state
+  }
 }
 
-/**
- * The folders in which commands run. Each belongs to one execution at a time, unless an array shares it. It remains afterwards, so that the next command in the same folder of the
- * user finds most files in place.
- *
- *   <id>/<name>              the folder, with the name that it has at its user
- *   <id>/.populi/placed      the record of transferred files; `changes` has its deltas (`copy-index.ts`)
- *   <id>/.populi/spare/      files removed from the folder, kept for reuse (`file-preloader.ts`)
- *   <id>/.populi/execution   the executions that hold the workspace, one per line
- *   <id>/.populi/name        the name of the folder, because a command can write beside it
- *   <id>/.populi/last        the execution that held the workspace last
- *   <id>/.populi/kept        paths that stay in the folder although they were not uploaded
- *   <id>/.populi/returned    results that were put back after their download
- *   <id>/.populi/filling     exists while files arrive; the times of `filled` and `ended` are those of the last command
- *   <id>/.populi/server      the key of the server whose data this is, and for which the workspace is reserved
- *   <id>/.populi/server-files  what an update has to know (`server-copy.ts`)
- *   <id>/.populi/synced      at its time, the command was running and its complete checkpoints were on disk
- */
+/** All copies of a worker. One whose record cannot be read is neither used nor deleted. */
 export class Workspaces {
   private readonly root: string
-  /** Maps each execution to the directory name (`place`) of the workspace that it holds. */
-  private readonly taken = new Map<string, string>()
+  private readonly known = new Map<string, Workspace>()
+  /** The error of each place whose record could not be read. `undefined` before the first reading. */
+  private unreadable: Map<string, unknown> | undefined
+  private readonly turns = new KeyedSerialQueue()
 
   constructor(root: string) {
     this.root = root
-    for (const place of listFolderIfExists(root))
-      for (const execution of this.readState(place, 'execution')?.split('\n') ?? [])
-        this.taken.set(execution, place)
   }
 
-  /**
-   * Assigns a free workspace to an execution. A repeated call for that execution returns the same workspace.
-   * @param server the key of a server, which gets its own workspace again. No other execution of it may be running.
-   */
-  take(id: string, name: string, execution: string, server?: string): Workspace {
-    const own = server && this.findServerPlace(server, id)
-    for (const earlier of own ? this.holders(own) : []) if (earlier !== execution) this.giveBack(earlier)
-    const isFree = (one: string): boolean => this.holders(one).length === 0 && !this.serverAt(one)
-    const place = this.taken.get(execution) ?? (own || this.placesOf(id).find(isFree))
-    const max = LIMITS.workspaceCopiesMax
-    if (place === undefined)
-      throw limitExceeded('the number of commands that run in the same folder', max + 1, max)
-    const root = join(this.root, place)
-    mkdirSync(join(root, STATE_FOLDER), { recursive: true })
-    const before = this.readState(place, 'name')
-    const folder = join(root, requireFolderName(name))
-    if (before !== undefined && before !== name) renameSync(join(root, before), folder)
-    mkdirSync(folder, { recursive: true })
-    if (before !== name) writeFileSync(join(root, STATE_FOLDER, 'name'), name)
-    // Write the `filling` marker first, so that existing files are not mistaken for this execution's results after a crash.
-    writeFileSync(join(root, STATE_FOLDER, 'filling'), '')
-    this.join(place, execution)
-    return workspaceAt(root, name)
+  list(): Workspace[] {
+    const places = this.unreadable?.keys() ?? listFolderIfExists(this.root)
+    this.unreadable = new Map()
+    for (const place of places) {
+      try {
+        const state = readCopyState(join(this.root, place, STATE_FOLDER, 'state'))
+        if (state !== undefined) this.known.set(place, new Workspace(join(this.root, place), state))
+      } catch (thrown) {
+        this.unreadable.set(place, thrown)
+      }
+    }
+    return [...this.known.values()]
+  }
+
+  /** @throws if there is none, and a copy that cannot be read may be the one. */
+  findOrRuleOut(isWanted: (state: CopyState) => boolean, id?: string): Workspace | undefined {
+    const isMeant = (place: string): boolean => id === undefined || this.isCopyOf(place, id)
+    const found = this.list().find(({ state, place }) => isWanted(state) && isMeant(place))
+    for (const [place, error] of this.unreadable ?? []) if (found === undefined && isMeant(place)) throw error
+    return found
+  }
+
+  at(place: string | undefined): Workspace | undefined {
+    return this.list().find((one) => one.place === place)
+  }
+
+  /** The copy that an execution holds. */
+  of(execution: string): Workspace | undefined {
+    return this.list().find(({ state }) => state.holders.includes(execution))
+  }
+
+  /** Like `of`. @throws CodedError `files.forgotten` only if it is certain that there is none. */
+  get(execution: string): Workspace {
+    const workspace = this.findOrRuleOut(({ holders }) => holders.includes(execution))
+    if (workspace === undefined) throw new CodedError('files.forgotten', { id: execution })
+    return workspace
+  }
+
+  /** The copy of a server, which an execution holds or has held last. */
+  ofServer(execution: string): Workspace | undefined {
+    return this.list().find(({ state }) => state.server && [state.last, ...state.holders].includes(execution))
+  }
+
+  /** Runs `work` after the earlier work on the copy of an execution. */
+  inTurn<Result>(execution: string, work: () => Promise<Result>): Promise<Result> {
+    return this.turns.run(this.of(execution)?.place ?? execution, work)
+  }
+
+  /** Gives an execution a copy to fill: the one that it has, that of its server, or the first free one. */
+  take({ workspace: id, name, execution, server }: FilesOpRequest<'greet'>): Workspace {
+    const event = { type: 'take', execution, server } as const
+    requireFolderName(name)
+    let workspace =
+      this.of(execution) ?? (server ? this.findOrRuleOut((state) => state.server === server, id) : undefined)
+    if (workspace === undefined) {
+      const place = this.placesOf(id).find(
+        (one) => this.known.get(one)?.allows(event) ?? !this.unreadable?.has(one),
+      )
+      const max = LIMITS.workspaceCopiesMax
+      if (place === undefined)
+        throw limitExceeded('the number of commands that run in the same folder', max + 1, max)
+      workspace = this.known.get(place) ?? new Workspace(join(this.root, place), newCopyState(name))
+    }
+    workspace.apply(event)
+    this.known.set(workspace.place, workspace)
+    workspace.makeFolder(name)
+    return workspace
   }
 
   claim({ workspace: id, execution, copy }: FilesOpRequest<'claim'>): boolean {
-    const place = basename(dirname(copy))
-    if (!this.isCopyOf(place, id) || this.serverAt(place)) return false
-    if (this.holders(place).some((one) => one !== execution)) return false
-    this.taken.set(execution, place)
-    return Boolean(this.take(id, basename(copy), execution))
+    const [place, event] = [basename(dirname(copy)), { type: 'take', execution } as const]
+    const own = this.of(execution)
+    if (own !== undefined || !this.isCopyOf(place, id) || this.unreadable?.has(place))
+      return own?.place === place
+    const workspace = this.at(place) ?? new Workspace(join(this.root, place), newCopyState(basename(copy)))
+    if (!workspace.allows(event)) return false
+    workspace.apply(event)
+    this.known.set(place, workspace)
+    return true
   }
 
-  serverAt(place: string): string | undefined {
-    return this.readState(place, 'server')
-  }
-
-  reserveForServer({ place }: Workspace, server: string): void {
-    if (this.serverAt(place) === undefined) replaceFileSync(this.statePath(place, 'server'), server)
-  }
-
-  findServerPlace(server: string, id?: string): string | undefined {
-    const places = listFolderIfExists(this.root).filter((one) => id === undefined || this.isCopyOf(one, id))
-    return places.find((one) => this.serverAt(one) === server)
-  }
-
-  /** The workspace of a server, which an execution holds or has held last. */
-  ofServer(execution: string): Workspace | undefined {
-    const held = this.taken.get(execution)
-    const places = held === undefined && isOfAllAttempts(execution) ? listFolderIfExists(this.root) : []
-    const place = held ?? places.find((one) => this.wasLastUsedBy(one, execution))
-    return place !== undefined && this.serverAt(place) ? this.at(place) : undefined
+  /** Moves a copy to the trash. @returns false if it has to stay. */
+  delete(workspace: Workspace | undefined, cause: CopyDeletion): boolean {
+    if (workspace === undefined || !mayDeleteCopy(workspace.state, cause)) return false
+    // With its list, the rest of a half-deleted copy would read as deletions by a command.
+    for (const list of ['changes', 'placed'] as const) rmSync(workspace.stateFile(list), { force: true })
+    moveToTrash(join(this.root, workspace.place))
+    return this.known.delete(workspace.place)
   }
 
   /** The folders of all copies of the same folder, the first one first. */
   listCopies({ place, folder }: Workspace): string[] {
-    const places = new Set(listFolderIfExists(this.root))
     const all = this.placesOf(folderIdOf({ place }))
-    return all.flatMap((one) => (places.has(one) ? join(this.root, one, basename(folder)) : []))
-  }
-
-  join(place: string, execution: string): void {
-    const holders = new Set([...this.holders(place), execution])
-    // Once a copy is shared, its holders answer for the results of members that have completed.
-    const write = holders.size > 1 ? replaceFileSync : writeViaRename
-    write(this.statePath(place, 'execution'), [...holders].join('\n'))
-    this.taken.set(execution, place)
-    rmSync(this.statePath(place, 'last'), { force: true })
-  }
-
-  /** Adds what finds a running command's files after a power cut. */
-  addState({ place }: Workspace, barrier: WriteBarrier): void {
-    const names = ['name', 'execution', 'filled']
-    barrier.add(dirname(this.root)).add(
-      this.root,
-      names.map((name) => join(place, STATE_FOLDER, name)),
-    )
-  }
-
-  /** Returns the workspace that an execution currently holds. */
-  of(execution: string): Workspace | undefined {
-    return this.at(this.taken.get(execution))
-  }
-
-  /** The folder copy that an execution used, unless another execution has used it since. */
-  lastOf(id: string, execution: string): Workspace | undefined {
-    return this.at(this.placesOf(id).find((one) => this.wasLastUsedBy(one, execution)))
-  }
-
-  wasLastUsedBy(place: string, execution: string): boolean {
-    return this.readState(place, 'last') === execution
+    return all.flatMap((one) => (this.known.has(one) ? join(this.root, one, basename(folder)) : []))
   }
 
   isCopyOf(place: string, id: string): boolean {
     return this.placesOf(id).includes(place)
   }
 
-  /** The other workspaces that were uploaded from the same machine, found by the owner prefix in their names. */
+  /** The other copies that were uploaded from the same machine, found by the owner prefix in their names. */
   ofSameOwner({ place }: Workspace): Workspace[] {
-    const others = listFolderIfExists(this.root).filter(
-      (one) => one !== place && one.startsWith(`${place.split('-')[0]}-`),
-    )
-    return others.flatMap((one) => this.at(one) ?? [])
-  }
-
-  /** The executions that hold the workspace at `place`, or any workspace if `place` is omitted. */
-  holders(place?: string): string[] {
-    return [...this.taken].flatMap(([execution, own]) => ((place ?? own) === own ? execution : []))
-  }
-
-  at(place: string | undefined): Workspace | undefined {
-    const name = place && this.readState(place, 'name')
-    return place && name ? workspaceAt(join(this.root, place), name) : undefined
-  }
-
-  /** Releases the workspace for the next execution. */
-  giveBack(execution: string): void {
-    const place = this.taken.get(execution)
-    if (place === undefined) return
-    const file = this.statePath(place, 'execution')
-    const others = this.holders(place).filter((one) => one !== execution)
-    if (others.length > 0) replaceFileSync(file, others.join('\n'))
-    else if (existsSync(file)) renameSync(file, this.statePath(place, 'last'))
-    this.taken.delete(execution)
+    return this.list().filter((one) => one.place !== place && one.place.startsWith(`${place.split('-')[0]}-`))
   }
 
   private placesOf(id: string): string[] {
@@ -198,23 +238,8 @@ export class Workspaces {
       at === 0 ? name : `${name}-${at + 1}`,
     )
   }
-
-  private statePath(place: string, name: string): string {
-    return join(this.root, place, STATE_FOLDER, name)
-  }
-
-  private readState(place: string, what: 'execution' | 'name' | 'last' | 'server'): string | undefined {
-    return readNonEmptyText(this.statePath(place, what))
-  }
 }
 
 /** A place is `OWNER-FOLDER`, and from the second copy on `OWNER-FOLDER-NUMBER`. */
 export const folderIdOf = ({ place }: Pick<Workspace, 'place'>): string =>
   decodeURIComponent(place.split('-', 2).join('-'))
-
-const workspaceAt = (root: string, name: string): Workspace => ({
-  place: basename(root),
-  stateFile: (stateFile) => join(root, STATE_FOLDER, stateFile),
-  folder: join(root, name),
-  record: join(root, STATE_FOLDER, 'placed'),
-})

@@ -10,7 +10,7 @@
  *   <id>/placed         the record of the last upload
  */
 
-import { mkdirSync, readFileSync, renameSync, rmdirSync, rmSync, type Stats } from 'node:fs'
+import { readFileSync, renameSync, rmdirSync, rmSync, type Stats } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { z } from 'zod'
 import { CodedError, decode, encode, LIMITS, measureAge, tryOrUndefined } from '../../../../base/index.ts'
@@ -34,9 +34,10 @@ import {
 } from '../../core/index.ts'
 import { findCopyChanges } from '../copies/changes.ts'
 import {
+  emptyTrash,
   escapeIdAsFolderName,
   listFolderIfExists,
-  removeTreeAsync,
+  moveToTrash,
   requireFolderName,
   statIfExists,
 } from '../disk.ts'
@@ -161,7 +162,8 @@ export class KeeperCopies {
       const id = decodeURIComponent(placeName)
       const place = this.placeOf(id)
       const { name = '' } = this.read(id) ?? {}
-      const hasResults = (tryOrUndefined(() => this.changesOf(id))?.entries.length ?? 0) > 0
+      // A copy that cannot be scanned may have results.
+      const hasResults = name !== '' && tryOrUndefined(() => this.changesOf(id))?.entries.length !== 0
       const usedUnixMs = Math.floor(statIfExists(place)?.mtimeMs ?? 0)
       return { id, name, place, folder: join(place, 'tree', name), usedUnixMs, hasResults }
     })
@@ -177,11 +179,8 @@ export class KeeperCopies {
       const keptMs = hasResults ? LIMITS.gatheredResultsKeptMs : copiesMin > 0 ? 0 : LIMITS.keeperCopyKeptMs
       return !inUse.includes(folder) && !inUse.includes(id) && measureAge(clockSpans, usedUnixMs) >= keptMs
     })
-    const bin = join(dirname(this.root), 'deleted')
-    if (idle.length > 0) mkdirSync(bin, { recursive: true })
-    for (const { id, place } of idle)
-      renameSync(place, join(bin, `keeping-${escapeIdAsFolderName(id)}-${Date.now()}`))
-    await removeTreeAsync(bin)
+    for (const { place } of idle) moveToTrash(place)
+    await emptyTrash(dirname(this.root))
     return idle.length
   }
 

@@ -79,7 +79,8 @@ export class Downloads {
     if (bytesMax !== undefined) return this.bringSmall(request, bytesMax, running)
     if (poolCopy !== undefined) return this.store.turns.run(poolCopy, () => this.bringNew(request, running))
     // An interrupted interim download has older files than the ones that are asked for now.
-    if (kind === 'interim') await this.finishInterrupted(request.folder)
+    if (DownloadStagingArea.exists(request.folder, `${task}-interim`))
+      await this.finish(request.folder, new DownloadStagingArea(request.folder, `${task}-interim`))
     const name = [task, kind === 'interim' ? kind : earlierAttempt].filter(Boolean).join('-')
     const staging = openStagingFolder(request.folder, name)
     const id = kind === 'interim' ? randomUUID() : hashedName(request.execution)
@@ -97,14 +98,17 @@ export class Downloads {
 
   /** Places the rest of the results that a crash has interrupted. A snapshot of half a result would get its appended lines twice. */
   async finishInterrupted(folder: string): Promise<void> {
-    for (const staging of tryOrUndefined(() => DownloadStagingArea.listComplete(folder)) ?? []) {
-      const came = staging.complete
-      const result = came?.about?.result
-      if (came === undefined || result === undefined || this.accepting.has(staging.folder)) continue
-      const label = staging.id.startsWith(FROM_KEEPER) ? KEEPER_CONFLICT_LABEL : result.node
-      // The download reports its own error when it is repeated.
-      await this.accept({ folder, label }, decodeResult(result), staging, came).catch(() => undefined)
-    }
+    // The download reports its own error when it is repeated.
+    for (const staging of tryOrUndefined(() => DownloadStagingArea.listComplete(folder)) ?? [])
+      await this.finish(folder, staging).catch(() => undefined)
+  }
+
+  private async finish(folder: string, staging: DownloadStagingArea): Promise<void> {
+    const came = staging.complete
+    const result = came?.about?.result
+    if (came === undefined || result === undefined || this.accepting.has(staging.folder)) return
+    const label = staging.id.startsWith(FROM_KEEPER) ? KEEPER_CONFLICT_LABEL : result.node
+    await this.accept({ folder, label }, decodeResult(result), staging, came)
   }
 
   /** Gives deferred results their names, if the files that have them were closed. One that cannot have it stays an ordinary conflict. */
@@ -194,10 +198,13 @@ export class Downloads {
     running: FilesOperationContext,
   ): Promise<FilesOpResult<'bringPending'>> {
     const staging = openStagingFolder(request.folder, FROM_KEEPER + request.node)
+    const isOld = staging.complete !== undefined
     const came = await this.download(request, staging, running)
     const { result } = came.about ?? {}
     if (result === undefined) staging.remove()
     else await this.accept(request, decodeResult(result), staging, came)
+    // That the keeper had no result at an earlier try says nothing about now.
+    if (isOld && result === undefined) return this.bringPending(request, running)
     return result ? { id: result.id, task: result.task } : null
   }
 
@@ -303,7 +310,10 @@ export class Downloads {
   ): Promise<Receipt> {
     const { store } = this
     const { folder, label } = target
-    const acceptNew = async (earlier: readonly LoggedResult[]): Promise<Receipt> => {
+    const acceptNew = async (
+      earlier: readonly LoggedResult[],
+      sync: () => Promise<void>,
+    ): Promise<Receipt> => {
       const result = { ...described, mayOverlap: earlier.some(({ kind }) => kind !== 'final') }
       const entries = came.entries.map((entry) => (isFile(entry) ? { ...entry, isFresh: false } : entry))
       const isKept = store.isKept(folder)
@@ -331,7 +341,7 @@ export class Downloads {
       const isRepeat = deduplicated !== undefined && store.submissions.find(String(result.task))?.isRepeat
       const receipt = { ...(isRepeat ? others : placed), ...removed, beside: [...damaged, ...placed.beside] }
       // A logged result is never placed again, so the log must not reach the disk before the files do.
-      await store.barrier.sync()
+      await sync()
       const state = isKept ? 'pending' : staging.id.startsWith(FROM_KEEPER) ? 'relayed' : 'placed'
       store.log.add(
         folder,
@@ -343,9 +353,11 @@ export class Downloads {
     }
     this.accepting.add(staging.folder)
     const accepted = store.turns.run(folder, async () => {
+      const sync = store.begin(folder)
       const earlier = this.listEarlier(folder, described)
-      const receipt = earlier.find(({ id }) => id === described.id)?.receipt ?? (await acceptNew(earlier))
-      await store.barrier.sync()
+      const receipt =
+        earlier.find(({ id }) => id === described.id)?.receipt ?? (await acceptNew(earlier, sync))
+      await sync()
       staging.remove()
       return abridgeReceipt(receipt)
     })
@@ -418,6 +430,7 @@ export class Downloads {
       deleted,
       sent,
       submittedMs,
+      stagedMs: staging.completedMs,
       unseen: about?.unseen,
       history: new FolderHistory(this.store, folder, result, [...pathsOf(entries), ...deleted]),
       barrier: this.store.barrier,

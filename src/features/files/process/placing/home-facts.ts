@@ -45,6 +45,8 @@ export interface ResultAtHome extends Pick<TreeMetadata, 'folderTimes' | 'isByRo
   readonly deletes: boolean
   /** The Unix time of the submission, in ms. Without it, no file that the command has not seen gives up its name. */
   readonly submittedMs?: number | undefined
+  /** When the download was complete. */
+  readonly stagedMs?: number | undefined
   /** Without it, every local file is the user's. */
   readonly history?: FolderHistory | undefined
 }
@@ -233,6 +235,8 @@ export class HomeFacts {
   private wasRenewedAfterResults(path: string): boolean {
     const here = this.stat(path)
     if (here?.isDirectory() !== true || here.mtimeMs !== here.birthtimeMs) return false
+    // An interrupted placement of these results has made it.
+    if (here.birthtimeMs >= (this.request.stagedMs ?? Number.POSITIVE_INFINITY)) return false
     if (readdirSync(this.at(path)).length > 0) return false
     const inside = this.request.entries.filter(isFile).filter((one) => one.path.startsWith(`${path}/`))
     return inside.length > 0 && inside.every(({ ctimeMs }) => ctimeMs > 0 && ctimeMs < here.birthtimeMs)

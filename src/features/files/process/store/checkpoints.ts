@@ -1,6 +1,6 @@
 /** Stores the checkpoints of running tasks on their submitter. Each file has one complete version, which is only ever replaced as a whole. */
 
-import { existsSync, lstatSync, readdirSync, renameSync, rmdirSync, rmSync } from 'node:fs'
+import { lstatSync, readdirSync, renameSync, rmdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import {
@@ -25,6 +25,7 @@ import {
   readNonEmptyText,
   removeTree,
   statIfExists,
+  unlessMissing,
 } from '../disk.ts'
 import type { FilesOpRequest, FilesOpResult } from '../operations.ts'
 import { copyTree } from '../transfer/copy.ts'
@@ -91,7 +92,7 @@ export class Checkpoints {
 
   /** Downloads a task's changed checkpoint files. @returns the path of the newest one, or `null` if none changed. */
   async sync(
-    { task, from }: FilesOpRequest<'syncCheckpoints'>,
+    { task, from, isFirst }: FilesOpRequest<'syncCheckpoints'>,
     running: FilesOperationContext,
   ): Promise<string | null> {
     const folder = this.folderOf(task)
@@ -100,7 +101,9 @@ export class Checkpoints {
     const to = join(folder, 'complete')
     const { changed, told } = await copyTree({ from, to, records: folder }, running)
     this.followDeletions(task, told)
-    const newestFirst = changed.toSorted((one, other) => other.mtimeMs - one.mtimeMs)
+    const newestFirst = (isFirst ? told.placed.entries.filter(isFile) : changed).toSorted(
+      (one, other) => other.mtimeMs - one.mtimeMs,
+    )
     return newestFirst[0]?.path ?? null
   }
 
@@ -135,7 +138,7 @@ export class Checkpoints {
     for (const folder of [complete, coming, old]) makeFolderSync(`${folder}`)
     this.setDamagedAside(task)
     await copyTree({ from, to: `${coming}/${name}` }, running)
-    if (existsSync(`${complete}/${name}`)) renameSync(`${complete}/${name}`, `${old}/${name}`)
+    if (statIfExists(`${complete}/${name}`)) renameSync(`${complete}/${name}`, `${old}/${name}`)
     renameSync(`${coming}/${name}`, `${complete}/${name}`)
     syncPathSync(`${complete}`)
     rmSync(`${old}/${name}`, { recursive: true, force: true })
@@ -154,7 +157,7 @@ export class Checkpoints {
   completeOf(task: string): string {
     this.setDamagedAside(task)
     const folder = join(this.folderOf(task), 'complete')
-    if (!existsSync(folder) || readdirSync(folder).length === 0)
+    if (!statIfExists(folder) || readdirSync(folder).length === 0)
       throw new CodedError('files.forgotten', { id: task })
     return folder
   }
@@ -165,8 +168,8 @@ export class Checkpoints {
    */
   setDamagedAside(task: string): string[] {
     const at = (...names: string[]): string => join(this.folderOf(task), ...names)
-    if (existsSync(at()) && !existsSync(at('checked'))) {
-      const files = existsSync(at('complete')) ? walk(at('complete')).filter(isFile) : []
+    if (statIfExists(at()) && !statIfExists(at('checked'))) {
+      const files = statIfExists(at('complete')) ? walk(at('complete')).filter(isFile) : []
       const record = TransferredTreeRecord.read(at('placed'))
       const damaged = files.filter(
         ({ path, size }) =>
@@ -180,7 +183,7 @@ export class Checkpoints {
       }
       replaceFileSync(at('checked'), '')
     }
-    return listFolderIfExists(at('damaged')).filter((name) => !existsSync(at('complete', name)))
+    return listFolderIfExists(at('damaged')).filter((name) => !statIfExists(at('complete', name)))
   }
 
   forget(task: string): void {
@@ -196,7 +199,7 @@ export class Checkpoints {
 /** Lists each direct entry of `folder` that is idle and not open for writing. Its `stamp` changes with its content. */
 export function listSettledCheckpoints(folder: string, nowMs: number): FilesOpResult<'settled'> {
   // The program may not have created the folder yet.
-  const names = tryOrUndefined(() => readdirSync(folder)) ?? []
+  const names = unlessMissing(() => readdirSync(folder)) ?? []
   const found = names.slice(0, LIMITS.checkpointsMax).flatMap((name) => {
     const stamp = readSettledStamp(join(folder, name), nowMs)
     return stamp === undefined ? [] : { name, stamp }

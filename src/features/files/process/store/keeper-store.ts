@@ -32,6 +32,7 @@ export async function receiveSnapshot(
   running: FilesOperationContext,
 ): Promise<{ folder: string }> {
   const { content, log } = store
+  const sync = store.begin()
   const folder = join(store.keptFolder(copy), requireFolderName(name))
   const newest = store.newest.find(hashedName(folder))
   const listed = newest && Buffer.concat([newest.manifest, encode(newest.about?.folderTimes ?? [])])
@@ -82,7 +83,8 @@ export async function receiveSnapshot(
     deleted: [],
   })
   store.keepNewest(tree, tree.manifest)
-  await store.barrier.add(store.root, [relative(store.root, folder)]).sync()
+  store.barrier.add(store.root, [relative(store.root, folder)])
+  await sync()
   return { folder }
 }
 

@@ -43,7 +43,7 @@ export type Snapshot = StoredFileTree & { readonly snapshot: NonNullable<StoredF
 
 export class FolderSnapshotStore {
   readonly root: string
-  /** Has every write to the store. An operation syncs it before it answers. */
+  /** Has every write to the store. An operation syncs it through `begin` before it answers. */
   readonly barrier = new WriteBarrier()
   readonly content: ContentStore
   readonly log: ResultLog
@@ -73,6 +73,11 @@ export class FolderSnapshotStore {
     this.made = new MadeFiles(database)
     this.sent = new TreeManifestStore(join(root, 'sent'))
     this.newest = new TreeManifestStore(join(root, 'newest'))
+  }
+
+  /** Begins an operation that writes to the store, and perhaps to a user's folder. @returns its sync. */
+  begin(folder = this.root): () => Promise<void> {
+    return this.barrier.begin(this.root, folder)
   }
 
   keptFolder(copy: string): string {

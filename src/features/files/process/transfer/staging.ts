@@ -2,7 +2,13 @@ import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { type Entry, pathsOf, STATE_FOLDER_NAME } from '../../core/index.ts'
 import { isSealed, WriteBarrier } from '../barrier.ts'
-import { listFolderIfExists, readNonEmptyText, statIfExists, wrapWriteErrors } from '../disk.ts'
+import {
+  escapeIdAsFolderName,
+  listFolderIfExists,
+  readNonEmptyText,
+  statIfExists,
+  wrapWriteErrors,
+} from '../disk.ts'
 import { type StoredFileTree, TreeManifestStore } from '../tree-manifests.ts'
 import type { SourceTreeInfo } from './transfer.ts'
 
@@ -32,6 +38,10 @@ export class DownloadStagingArea {
     })
   }
 
+  static exists(parent: string, id: string): boolean {
+    return statIfExists(join(parent, STATE_FOLDER_NAME, escapeIdAsFolderName(id))) !== undefined
+  }
+
   /** The downloads into `parent` that have arrived, but are not in place yet. */
   static listComplete(parent: string): DownloadStagingArea[] {
     const root = join(parent, STATE_FOLDER_NAME)
@@ -47,6 +57,11 @@ export class DownloadStagingArea {
   /** The downloaded tree, once it is complete and on disk. */
   get complete(): StoredFileTree | undefined {
     return isSealed(statIfExists(this.trees.fileOf(this.id))) ? this.trees.find(this.id) : undefined
+  }
+
+  /** When `finish` has marked the download as complete. */
+  get completedMs(): number | undefined {
+    return statIfExists(this.trees.fileOf(this.id))?.ctimeMs
   }
 
   /** Syncs the download and marks it as complete, so that a retry does not fetch it again. */

@@ -1,6 +1,5 @@
-import { readFileSync } from 'node:fs'
 import { z } from 'zod'
-import { bytesSchema, decode, encode, tryOrUndefined } from '../../../../base/index.ts'
+import { bytesSchema, decode, encode } from '../../../../base/index.ts'
 import {
   decodeManifest,
   type Entry,
@@ -10,7 +9,7 @@ import {
   type TransferredFileStamps,
 } from '../../core/index.ts'
 import { isSealed, type WriteBarrier } from '../barrier.ts'
-import { statIfExists, writeViaRename } from '../disk.ts'
+import { decodeFileIfValid, statIfExists, writeViaRename } from '../disk.ts'
 
 const STAMPS = 4
 
@@ -51,12 +50,10 @@ export class TransferredTreeRecord {
     return placed
   }
 
-  /** @returns `undefined` if the record is missing or unreadable. Then, and if its files may not have been synced, all are compared by content. */
+  /** @returns `undefined` if the record is missing or damaged. Then, and if its files may not have been synced, all are compared by content. */
   static read(path: string): TransferredTreeRecord | undefined {
-    return tryOrUndefined(() => {
-      const record = TransferredTreeRecord.decode(readFileSync(path))
-      return isSealed(statIfExists(path)) ? record : record?.distrust()
-    })
+    const record = decodeFileIfValid(path, TransferredTreeRecord.decode)
+    return isSealed(statIfExists(path)) ? record : record?.distrust()
   }
 
   static decode(bytes: Uint8Array): TransferredTreeRecord | undefined {

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import type { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
-import { CodedError, LIMITS } from '../../../base/index.ts'
+import { CodedError, LIMITS } from '../../../../base/index.ts'
 
 const SHA256_CHARS = 64
 
@@ -31,8 +31,17 @@ export async function writeBundle(
   const bundle = createWriteStream(file, { flags: 'wx' })
   bundle.write(`${format}\n${refs.join('\n')}\n\n`)
   const input = [...ids, ...known.map((id) => `^${id}`), ''].join('\n')
-  await git(copy, ['pack-objects', '--quiet', '--revs', '--stdout'], input, (pack) => pipeline(pack, bundle))
+  await git(copy, ['pack-objects', '--quiet', '--revs', '--stdout'], input, (pack) =>
+    pipeline(pack, bundle),
+  ).catch(async (thrown: unknown) => {
+    await rm(file, { force: true })
+    throw thrown
+  })
 }
+
+/** Whether git is missing or has failed, as opposed to a write of ours. */
+export const isGitFailure = (thrown: unknown): boolean =>
+  thrown instanceof CodedError || Object(thrown).syscall === 'spawn git'
 
 async function git<Value>(
   copy: string,

@@ -1,0 +1,174 @@
+/** The trees that a worker serves of an execution: from its copy while it runs, and from its results afterwards. */
+
+import { join } from 'node:path'
+import { CodedError } from '../../../../base/index.ts'
+import { filesOpenForWriting } from '../../../../os/index.ts'
+import {
+  type Entry,
+  type FileEntry,
+  filterEntries,
+  hasResultsInPlace,
+  indexByPath,
+  inWalkOrder,
+  isAtOrBelow,
+  isFile,
+  withAncestors,
+} from '../../core/index.ts'
+import { statIfExists } from '../disk.ts'
+import type { FilesOpRequest, FileTreeDescriptor } from '../operations.ts'
+import { buildCheckpointTree } from '../store/checkpoints.ts'
+import { ServedTree } from '../transfer/served-tree.ts'
+import { walk } from '../walk.ts'
+import { findCopyChanges } from './changes.ts'
+import type { CopyBaselines } from './copy-baselines.ts'
+import { findDamagedResults, type HeldResults } from './held-results.ts'
+import { readServerState, recordDownloadedVersions } from './server-copy.ts'
+import type { Workspace, Workspaces } from './workspaces.ts'
+
+export class CopyTrees {
+  private readonly workspaces: Workspaces
+  private readonly baselines: CopyBaselines
+  private readonly held: HeldResults
+
+  constructor(workspaces: Workspaces, baselines: CopyBaselines, held: HeldResults) {
+    this.workspaces = workspaces
+    this.baselines = baselines
+    this.held = held
+  }
+
+  /** Returns the stored results of a finished execution, ready to serve. @throws CodedError `files.forgotten`, `files.uncollected` */
+  heldTree(execution: string): ServedTree {
+    const server = this.workspaces.ofServer(execution)
+    if (server !== undefined) return this.serverTree(server, true)
+    if (this.workspaces.of(execution) !== undefined) throw uncollected()
+    if (this.held.find(execution) === undefined) {
+      const workspace = this.workspaces.findOrRuleOut(({ last, holders }) =>
+        [last, ...holders].includes(execution),
+      )
+      if (workspace?.state.holders.length) throw uncollected()
+      this.held.rebuild(execution, workspace ? this.baselines.read(workspace).about : { folderTimes: [] })
+    }
+    return this.held.serve(execution)
+  }
+
+  /** Returns the files that an execution has created or changed so far. It writes nothing, so it also serves results that cannot be collected. @throws CodedError `files.forgotten` */
+  madeTree(execution: string): ServedTree {
+    const server = this.workspaces.ofServer(execution)
+    if (server !== undefined) return this.serverTree(server, false)
+    const workspace = this.workspaces.get(execution)
+    const { folder, state } = workspace
+    if (state.phase === 'filling') throw new CodedError('files.forgotten', { id: execution })
+    const { before, about } = this.baselines.read(workspace)
+    const held = this.held.treeFolderOf(execution)
+    const moved = indexByPath(statIfExists(held) ? walk(held) : [])
+    const found = findCopyChanges(folder, before, { isStrict: state.phase === 'collecting' }).entries
+    const all = inWalkOrder([...indexByPath([...found, ...moved.values()]).values()])
+    const entries = this.baselines.withKnownModes(workspace, all)
+    return new ServedTree({
+      folder,
+      within: folder,
+      entries,
+      about,
+      tolerates: 'changes',
+      locate: (entry) => (moved.has(entry.path) ? `${held}/${entry.path}` : entry),
+    })
+  }
+
+  listMade({ execution, below: paths }: FilesOpRequest<'listMade'>): Exclude<Entry, { kind: 'folder' }>[] {
+    const workspace = this.getIntact(execution)
+    const { before } = this.baselines.read(workspace)
+    const made = paths.flatMap((below) => findCopyChanges(workspace.folder, before, { below }).entries)
+    return [...indexByPath(this.baselines.withKnownModes(workspace, made)).values()].filter(
+      (one) => one.kind !== 'folder',
+    )
+  }
+
+  /** `seen` has the uploaded versions, because a submitter forgets its snapshot when a keeper has it. */
+  liveTree({ only, deleted, ...scope }: Extract<FileTreeDescriptor, { kind: 'live' }>): ServedTree {
+    const workspace = this.workspaces.get(scope.execution)
+    const [{ folder }, record, chosen] = [workspace, this.baselines.indexOf(workspace), new Set(only)]
+    const entries = withAncestors(this.listMade(scope).filter(({ path }) => chosen.has(path)))
+    const about = { basis: record.hash, seen: entries.flatMap(({ path }) => record.entryAt(path) ?? []) }
+    if (workspace.state.server) recordDownloadedVersions(workspace, entries)
+    const gone = deleted.filter((path) => record.entryAt(path) === undefined)
+    return new ServedTree({ folder, within: folder, entries, deleted: gone, about, tolerates: 'changes' })
+  }
+
+  /** Returns an execution's complete checkpoints in the subfolder `below`. @throws CodedError `files.forgotten` */
+  checkpointTree(execution: string, below: string): ServedTree {
+    const held = this.workspaces.of(execution) ? undefined : this.held.find(execution)
+    // A manifest that says nothing about the copy must not read as the deletion of all checkpoints.
+    if (held !== undefined && (held.entries.length > 0 || held.about !== undefined)) {
+      const entries = filterEntries(held.entries, ({ path }) => isAtOrBelow(path, below))
+      const damaged = findDamagedResults({ ...held, entries })
+      return buildCheckpointTree({
+        ...held,
+        // A damaged file counts as still being written, so the submitter keeps its own version.
+        entries: entries.map((one) => (isFile(one) && damaged.has(one.path) ? asBeingWritten(one) : one)),
+        below,
+        nowMs: held.completeUntilMs ?? 0,
+        open: new Map(),
+      })
+    }
+    const workspace = this.getIntact(execution)
+    const { folder } = workspace
+    const { entries: found, gone } = findCopyChanges(folder, this.baselines.read(workspace).before, { below })
+    const entries = this.baselines.withKnownModes(workspace, found)
+    for (const { path } of entries) gone.delete(path)
+    const open = entries.length === 0 ? new Map() : filesOpenForWriting(folder)
+    const sync = this.baselines.syncOf(workspace)
+    const observed = entries.map((one) =>
+      isFile(one) && !sync.hasStayedUnchanged(one) ? asBeingWritten(one) : one,
+    )
+    return buildCheckpointTree({
+      folder,
+      entries: observed,
+      deleted: [...gone],
+      below,
+      nowMs: Date.now(),
+      open,
+    })
+  }
+
+  /** Resolves a path of an execution to its location in the folder copy or the stored results. @throws CodedError `files.forgotten` */
+  locate({ workspace: id, execution, path }: FilesOpRequest<'locate'>): string {
+    const own = this.workspaces.of(execution)
+    if (own !== undefined) return join(own.folder, path)
+    // Resolve `.` and `..` only in the folder copy: the stored results are just part of the folder, under a different name.
+    const held = /^\.\.?(\/|$)/.test(path) ? undefined : this.held.find(execution)
+    const last = this.workspaces
+      .list()
+      .find(({ state, place }) => state.last === execution && this.workspaces.isCopyOf(place, id))
+    const folders = [held, last].flatMap((one) => one?.folder ?? [])
+    const found = folders.map((folder) => join(folder, path))
+    const location = found.find((one) => statIfExists(one) !== undefined) ?? found.at(-1)
+    if (location === undefined) throw new CodedError('files.forgotten', { id: execution })
+    return location
+  }
+
+  private serverTree(workspace: Workspace, hasEnded: boolean): ServedTree {
+    const [{ folder }, { entries, deleted }, { about }] = [
+      workspace,
+      this.baselines.listChanges(workspace),
+      this.baselines.read(workspace),
+    ]
+    recordDownloadedVersions(workspace, entries)
+    const unseen = [...(about.unseen ?? []), ...readServerState(workspace).refused]
+    const tree = { folder, within: folder, entries, deleted: hasEnded ? deleted : [] }
+    return new ServedTree({ ...tree, about: { ...about, unseen }, tolerates: 'changes' })
+  }
+
+  /** @throws CodedError `files.forgotten`, `files.uncollected` */
+  private getIntact(execution: string): Workspace {
+    const workspace = this.workspaces.get(execution)
+    if (hasResultsInPlace(workspace.state)) return workspace
+    throw workspace.state.phase === 'filling'
+      ? new CodedError('files.forgotten', { id: execution })
+      : uncollected()
+  }
+}
+
+const asBeingWritten = (entry: FileEntry): Entry => ({ ...entry, mtimeMs: Number.POSITIVE_INFINITY })
+
+const uncollected = (): CodedError =>
+  new CodedError('files.uncollected', { reason: 'they are still in the copy of the folder' })
