@@ -31,7 +31,11 @@ export interface Mutation {
 }
 
 /** Returns the text of `file` with its edits applied. @throws InvariantError when one does not fit any more. */
-export function mutate({ name, edits }: Mutation, file: string, source: string): string {
+export function mutate(
+  { name, edits }: Pick<Mutation, 'name' | 'edits'>,
+  file: string,
+  source: string,
+): string {
   let text = source
   for (const { find, replace } of edits.filter((edit) => edit.file === file)) {
     const count = text.split(find).length - 1

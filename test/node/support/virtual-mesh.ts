@@ -245,6 +245,9 @@ export class VirtualMesh {
   /** Until when machines belong to the mesh, by name; each machine reads it when it boots. */
   readonly ends = new Map<string, number>()
 
+  /** Adds further features to a node that boots. */
+  beforeStart: ((node: VirtualNode, init: MeshNodeInit) => Promise<void>) | undefined
+
   private constructor(
     names: readonly string[],
     wallAheadMs: Readonly<Record<string, number>>,
@@ -385,6 +388,7 @@ export class VirtualMesh {
     entry.node = new MeshNode(init)
     entry.schedules = createSchedules({ ...init, node: entry.node })
     entry.node.hooks.add(entry.schedules)
+    if (this.beforeStart) await this.beforeStart(entry, init)
     entry.up = true
     this.net.attach(transport)
     await entry.node.start(leftovers)

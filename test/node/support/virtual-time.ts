@@ -12,6 +12,8 @@ interface Timer {
 
 /** A clock and the timers that run by it. */
 export class VirtualTime implements Clock, Scheduler {
+  /** Resolves when real input and output has come to rest. No time passes before that. */
+  whenIdle: (() => Promise<void>) | undefined
   private at = 1000
   private order = 0
   /** A binary heap: the first one is next. */
@@ -48,6 +50,7 @@ export class VirtualTime implements Clock, Scheduler {
     const end = this.at + ms
     for (;;) {
       await settle()
+      if (this.whenIdle) await this.whenIdle()
       while (this.timers[0]?.isCancelled) this.pop()
       const next = this.timers[0]
       if (next === undefined || next.at > end) break
