@@ -26,7 +26,7 @@ export const MUTATIONS: Record<string, { edits: Edit[]; search: Partial<Search> 
     ],
     search: {
       scenes: ['shared'],
-      ways: ['last'],
+      ways: ['briefly'],
       matching: /^desk appendFile .*state/,
     },
   },

@@ -64,11 +64,11 @@ export const SCENES: Record<string, (user: User) => Promise<void>> = {
     await complete(user, await user.submit('sweep', train, { array: { indices: [[1, 3]], atOnce: 2 } }))
   },
 
-  /** The members end in pairs. The last one takes the results of the third, and its GPU is freed late. */
+  /** The first two members end together. The last one takes the results of the third, and its GPU is freed late. */
   async shared(user) {
     const member = (command: Command) => {
       train(command)
-      command.runsMs = 8000 - (user.world.time.now() % 1000)
+      command.runsMs = (command.index === 4 ? 8500 : 8000) - (user.world.time.now() % 1000)
       command.holdsGpu = command.index === 4
     }
     const options = { array: { indices: [[1, 4] as const], atOnce: 2 }, folder: { isShared: true } }
@@ -127,7 +127,8 @@ export const SCENES: Record<string, (user: User) => Promise<void>> = {
     const first = await user.submit('web', serve, { demand: { resources: { extra: { restart: 'always' } } } })
     await untilRunning(user, first)
     user.edit('main.py', 'the second version')
-    const findNext = async () => (await user.client.tasks()).find(({ taskId }) => taskId !== first.taskId)
+    const findNext = async () =>
+      (await user.client.tasks()).find(({ taskId, state }) => taskId !== first.taskId && state !== 'failed')
     const second = await user.type(
       'restart',
       async () =>

@@ -21,8 +21,8 @@ import { type Command, runCommandsOn } from './commands.ts'
 import type { DiskCall } from './disk-calls.ts'
 import { type FilesProcess, runFilesProcessesIn, systemError } from './files-process.ts'
 
-/** A write fails `once`, or `from-then-on`, or is the `last` of its process, or of all processes of its machine. Or a `read` fails once. */
-export const WAYS = ['once', 'from-then-on', 'last', 'crash', 'read'] as const
+/** A write fails `once`, `briefly` or `from-then-on`, or is the `last` of its process, or of all processes of its machine. Or a `read` fails once. */
+export const WAYS = ['once', 'briefly', 'from-then-on', 'last', 'crash', 'read'] as const
 
 export interface Fault {
   readonly way: (typeof WAYS)[number]
@@ -30,8 +30,8 @@ export interface Fault {
   readonly at: number
 }
 
-/** Longer than all quick retries. */
-const FAULT_MS = 45_000
+/** Shorter than a pause between two tries, and longer than all quick tries together. */
+const FAULT_MS: Partial<Record<Fault['way'], number>> = { briefly: 300, 'from-then-on': 45_000 }
 const DOWN_MS = 3000
 const MACHINES = ['nas', 'notebook', 'desk']
 const USED = [filesFeature, anywhereFeature, keepersFeature, serversFeature] as readonly NodeFeature[]
@@ -163,10 +163,11 @@ export class World {
     const count = this.calls[isRead ? 'reads' : 'writes'].push(text)
     if (count !== fault?.at || isRead !== (fault.way === 'read')) return
     const isFull = call.kind === 'grow' && this.random.integer(0, 2) > 0
-    const code = isFull ? 'ENOSPC' : fault.way === 'from-then-on' ? 'EROFS' : 'EIO'
+    const lastsMs = FAULT_MS[fault.way]
+    const code = isFull ? 'ENOSPC' : lastsMs ? 'EROFS' : 'EIO'
     this.struck = text
     this.log(`FAULT ${fault.way} ${code} ${this.struck}`)
-    if (fault.way === 'from-then-on') this.broken = { machine, code, untilMs: this.time.now() + FAULT_MS }
+    if (lastsMs) this.broken = { machine, code, untilMs: this.time.now() + lastsMs }
     if (fault.way === 'last') process.kill()
     else if (fault.way === 'crash') this.crash(machine)
     else throw systemError(code, call)

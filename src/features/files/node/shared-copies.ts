@@ -52,9 +52,10 @@ export class SharedCopies {
         // The other array members wait until the first has finished the setup.
         if (others.length > 0 && (first === undefined || (setup && !hasSetupEnded(first.copy.folder))))
           return undefined
-        if (first) await this.init.client.call('join', { execution, beside: first.execution })
-        const copy = first?.copy ?? (await fill())
-        const filledAt = first ? first.filledAt : this.init.scheduler.now()
+        const hasJoined =
+          first && (await this.init.client.call('join', { execution, beside: first.execution }))
+        const copy = hasJoined ? first.copy : await fill()
+        const filledAt = hasJoined ? first.filledAt : this.init.scheduler.now()
         this.members.set(executionIdOf(record), { array, execution, copy, filledAt, hasStarted: false })
         return copy
       })

@@ -291,8 +291,8 @@ export const FILES_PROCESS_OPERATIONS = {
     request: z.strictObject({ workspace: z.string(), execution: z.string(), copy: z.string() }),
     result: z.boolean(),
   },
-  /** Lets `execution` share the folder copy of the execution `beside`. */
-  join: { request: z.strictObject({ execution: z.string(), beside: z.string() }), result: z.null() },
+  /** Lets `execution` share the folder copy of the execution `beside`, unless it still holds another one from a failed try. */
+  join: { request: z.strictObject({ execution: z.string(), beside: z.string() }), result: z.boolean() },
   /** On a keeper: fetches a task's snapshot from its owner. Large earlier results are fetched only within the `wanted` folders. */
   receiveSnapshot: {
     request: z.strictObject({

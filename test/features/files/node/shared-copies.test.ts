@@ -5,7 +5,7 @@ import { VirtualTime } from '../../../node/support/virtual-time.ts'
 /** Members 1 and 2 run for `ranMs` and end together. */
 async function endTogether(ranMs: number) {
   const time = new VirtualTime()
-  const copies = new SharedCopies({ scheduler: time, client: { call: async () => null } as never })
+  const copies = new SharedCopies({ scheduler: time, client: { call: async () => true } as never })
   const steps: string[] = []
   const step = (name: string) => async () => ({ folder: `${steps.push(name)}` }) as never
   const member = (taskId: number) =>

@@ -133,12 +133,13 @@ export class WorkerCopies {
     return { folder, ...(git && { git }), ...this.listNeighbours(workspace) }
   }
 
-  join({ execution, beside }: FilesOpRequest<'join'>): Promise<null> {
+  join({ execution, beside }: FilesOpRequest<'join'>): Promise<boolean> {
     return this.workspaces.inTurn(beside, async () => {
       const workspace = this.workspaces.get(beside)
+      if ((this.workspaces.of(execution) ?? workspace) !== workspace) return false
       workspace.apply({ type: 'join', execution })
       await workspace.syncState()
-      return null
+      return true
     })
   }
 
