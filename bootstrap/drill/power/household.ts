@@ -2,9 +2,9 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { formMesh } from '../../testbeds/form-mesh.ts'
+import { MACHINES, type MachineName } from '../household-machine.ts'
 import { run } from '../isolation.ts'
 import { PoweredMachine, type Site } from './machine.ts'
-import { MACHINES, type MachineName } from './plan.ts'
 
 export type Household = Readonly<Record<MachineName, PoweredMachine>>
 
@@ -16,17 +16,6 @@ export async function formHousehold(site: Site): Promise<Household> {
   await formMesh(nas, [desk, laptop], () => undefined)
   await Promise.all([nas, desk].map((machine) => machine.cli(['lend', 'on'])))
   return { nas, desk, laptop }
-}
-
-/** Whether all nodes have a leader, reach each other, and know what the others offer. */
-export async function isWhole(household: Household): Promise<boolean> {
-  for (const { control } of Object.values(household)) {
-    const reached = (await control.nodes()).filter(
-      ({ self, status, link, version }) => self || (status === 'alive' && link?.path && version),
-    )
-    if (reached.length < MACHINES.length || !(await control.status()).authority.leader) return false
-  }
-  return true
 }
 
 /** @param keepsFiles copies what is on the disks to the logs. */

@@ -1,8 +1,6 @@
 /** What one cut does. Its seed decides all of it, so a cut can be repeated without those before it. */
 import { present, Random } from '../../../src/base/index.ts'
-
-export const MACHINES = ['nas', 'desk', 'laptop'] as const
-export type MachineName = (typeof MACHINES)[number]
+import { MACHINES, type MachineName } from '../household-machine.ts'
 
 /** The data directory is on `system`. Its syncs commit that disk's journal, and so hide a missing sync of a user's folder there. */
 export type DiskName = 'system' | 'external'

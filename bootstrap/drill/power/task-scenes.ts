@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { present, type TaskId } from '../../../src/base/index.ts'
 import type { TaskDetailView } from '../../../src/node/control/index.ts'
+import type { MachineName } from '../household-machine.ts'
 import type { Cut } from './cut.ts'
-import type { MachineName } from './plan.ts'
 import { CHECKPOINT, createProject, digest, Training } from './training.ts'
 import { drawInputs, drawText, type UserFolder } from './user-folder.ts'
 
