@@ -95,10 +95,15 @@ export class DrillNode {
 
   /** @returns whether there was a files process. */
   killFilesProcess(): boolean {
-    const found = childrenOf(this.node.pid).filter((pid) => commandLineOf(pid).includes('files-main'))
-    for (const pid of found) process.kill(pid, 'SIGKILL')
-    return found.length > 0
+    return killFilesProcess(this.node.pid)
   }
+}
+
+/** @returns whether the node had one. */
+export function killFilesProcess(nodePid: number): boolean {
+  const found = childrenOf(nodePid).filter((pid) => commandLineOf(pid).includes('files-main'))
+  for (const pid of found) process.kill(pid, 'SIGKILL')
+  return found.length > 0
 }
 
 export const homeOf = (folder: string, name: string): string => join(folder, `${name}.home`)
@@ -108,7 +113,7 @@ function listen({ address }: Machine) {
   return { env, ports: PORTS }
 }
 
-function isAlive(pid: number): boolean {
+export function isAlive(pid: number): boolean {
   try {
     // A dead child process exists as a zombie until its parent has collected it.
     return !/^\d+ \(.*\) Z/.test(readFileSync(`/proc/${pid}/stat`, 'utf8'))

@@ -22,6 +22,7 @@ import { drillOverlay, measure } from './overlay/run-overlay.ts'
 import { readPowerOptions } from './power/options.ts'
 import { drillPower } from './power/run-power.ts'
 import { drillRebirth } from './rebirth.ts'
+import { drillResults, readResultsOptions } from './results/run-results.ts'
 import { type CellPlan, runCells } from './run-cells.ts'
 import { drillTrip } from './trip/run-trip.ts'
 import { USAGE } from './usage.ts'
@@ -147,6 +148,10 @@ async function run(what: string | undefined, argv: readonly string[]): Promise<n
     case 'power': {
       const options = readPowerOptions(argv)
       return drillPower(options, sayer(options.json))
+    }
+    case 'results': {
+      const options = readResultsOptions(argv)
+      return drillResults(options, sayer(options.json))
     }
     case 'trip':
       return drillTrip(argv, sayer(false))

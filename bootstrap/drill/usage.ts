@@ -1,4 +1,4 @@
-export const USAGE = `npm run drill -- tasks|files|power|absence|crowd|facade|overlay|rebirth|trip [options]
+export const USAGE = `npm run drill -- tasks|files|power|results|absence|crowd|facade|overlay|rebirth|trip [options]
 
   Tests real nodes with real faults (docs/internals/drills.md).
 
@@ -25,6 +25,12 @@ power: cuts the power of a laptop, its keeper and a worker while they write to r
   --scene S     only upload, checkpoint, end, download, array, run, copy-out, copy-in, backup, setting or secret
   --fixed       first plays four fixed cuts, each right after an acknowledgement; without --cuts, only these
   --without-sync TEXT   skips the syncs of all paths that contain TEXT, such as nas/system/populi/files; the drill should then fail
+  --json        as above
+
+results: fills and locks small disks, and kills processes and nodes, while tasks with files run through a keeper; needs root
+
+  --faults N    plays whole rounds until so many faults have struck (50); 1 plays one round
+  --seed N      seed of the first round; each further round takes the next number (random)
   --json        as above
 
 absence: a laptop is away and works offline, while schedules run every ten seconds and the leader is killed
