@@ -88,6 +88,7 @@ export interface ResolvedImage {
   /** The value of `USER`. Empty for root. */
   readonly user: string
   readonly home: string | undefined
+  readonly workdir: string
   /** The variables that a shell drops, because their names are not identifiers. */
   readonly nonShellEnv: Readonly<Record<string, string>>
   readonly stopSignal: number | undefined

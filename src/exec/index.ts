@@ -50,6 +50,7 @@ export type { ProcessOwner } from './process-owner.ts'
 export { computeOutputCredit, type GuardianEvent, type OutputProgress, type OutputSpan } from './protocol.ts'
 export type { PseudoTerminalOptions, WindowSize } from './pseudo-terminal.ts'
 export { isServiceRestarting } from './service-unit.ts'
+export { isSessionVariable } from './session-variables.ts'
 export {
   FIRST_OUTPUT_SPAN,
   findOutputSpanAt,

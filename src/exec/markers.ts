@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto'
 import { realpathSync } from 'node:fs'
 import { type ExecutionId, isNodeSecretVariable } from '../base/index.ts'
 import { readFolderInodeId, readProcessVariables } from '../os/index.ts'
+import { isSessionVariable } from './session-variables.ts'
 
 /**
  * Marks in the environment. A process inherits them, whatever session or group it moves to and whichever process adopts
@@ -57,6 +58,7 @@ export function guardianEnvironment(node: NodeJS.ProcessEnv, owner: string): Nod
   const kept = Object.entries(node).filter(
     ([name, value]) =>
       !isNodeSecretVariable(name) &&
+      !isSessionVariable(name) &&
       !SERVICE_VARIABLES.includes(name) &&
       !ALLOCATOR_SETTINGS.includes(`${name}=${value}`),
   )
@@ -81,7 +83,7 @@ export function executionOfProcess(pid: number): string | undefined {
 /** Builds a command's environment from the guardian's. The marker variables come last, so that `extra` cannot override them. */
 export function commandEnvironment(
   guardian: NodeJS.ProcessEnv,
-  extra: Readonly<Record<string, string>>,
+  extra: NodeJS.ProcessEnv,
   executionId: ExecutionId,
   isIsolated = false,
 ): NodeJS.ProcessEnv {

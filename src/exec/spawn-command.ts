@@ -9,6 +9,7 @@ import type { CommandLimits } from './execution.ts'
 import { DEFAULT_SEARCH_PATH, describeSearchPath, findProgram, isFile, isFolder } from './find-program.ts'
 import { commandEnvironment } from './markers.ts'
 import type { RunCommand as Message } from './protocol.ts'
+import { resolvePwd } from './session-variables.ts'
 
 /** A `run` message, plus the folder of `docker` and `podman` wrapper scripts to prepend to `PATH`. */
 type RunCommand = Message & { readonly wrappers?: string }
@@ -96,7 +97,9 @@ function startLimited(
 function startProgram(command: RunCommand, start: CommandStarter): StartedCommand {
   const { argv, cwd, terminal, nice, oomScoreAdj, wrappers } = command
   const fed = command.fed || command.input === true
-  const env = commandEnvironment(OWN_ENVIRONMENT, command.env, command.executionId, command.isIsolated)
+  // A shell corrects `PWD`, but a program such as make uses it as it is.
+  const variables = { PWD: resolvePwd(cwd), ...command.env }
+  const env = commandEnvironment(OWN_ENVIRONMENT, variables, command.executionId, command.isIsolated)
   let path: string | undefined
   try {
     path = findProgram(argv[0], env.PATH, cwd)

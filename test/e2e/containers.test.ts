@@ -312,6 +312,12 @@ describe.each(ENGINES)('3 real nodes, and a worker with %s', (engine) => {
     expect(statSync(join(work, `shared/made-${engine}`)).uid).toBe(LAB_UID)
   })
 
+  it('has its folder in PWD, also without a shell', async () => {
+    const folder = await project({ 'in.txt': 'data\n' })
+    expect((await run(['--same-path', '--', 'env'], folder)).out.split('\n')).toContain(`PWD=${folder}`)
+    expect((await run(['--', 'env'])).out.split('\n')).toContain('PWD=/')
+  })
+
   it('has the uploaded folder at the same path on request', async () => {
     const folder = await project({ 'in.txt': 'data\n' })
     const { err, out } = await run(

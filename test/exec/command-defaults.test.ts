@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { userInfo } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
@@ -11,7 +11,7 @@ const NOTHING = { env: {}, cwd: undefined }
 
 async function printedBy(
   defaults: ReturnType<typeof readCommandDefaults>,
-  script: string,
+  script: string | ExecutionSpec['argv'],
   more: Partial<ExecutionSpec> = {},
 ): Promise<string[]> {
   const client = new GuardianClient({
@@ -22,7 +22,7 @@ async function printedBy(
   })
   onTestFinished(() => client.stop())
   await client.start()
-  const execution = run(client, shell(script), more)
+  const execution = run(client, typeof script === 'string' ? shell(script) : script, more)
   await execution.ended
   return execution.text().split('\n').slice(0, -1)
 }
@@ -38,6 +38,23 @@ describe('the environment of a command', () => {
     expect(printed).toContain(`LOGNAME=${account.username}`)
     expect(printed).toContain(`SHELL=${account.shell}`)
     expect(printed).toContain('PYTHONUNBUFFERED=1')
+  })
+
+  test("has nothing of the node's terminal, but its agent, its display and what was exported", async () => {
+    const kept = ['DISPLAY', 'HF_HOME', 'SSH_AUTH_SOCK', 'TMUX_TMPDIR']
+    for (const name of [...kept, 'PWD', 'OLDPWD', 'SHLVL', '_', 'TERM', 'COLUMNS', 'TMUX', 'STY', 'SSH_TTY'])
+      vi.stubEnv(name, '/of-the-node')
+    const printed = await printedBy(readCommandDefaults(NOTHING), ['env'])
+    vi.unstubAllEnvs()
+    expect(printed.flatMap((line) => /^(\w+)=\/of-the-node$/.exec(line)?.[1] ?? []).sort()).toEqual(kept)
+    expect(printed).toContain(`PWD=${process.cwd()}`)
+  })
+
+  test('has its folder in PWD, also without a shell and behind a symbolic link', async () => {
+    const link = join(temporaryDirectory(), 'link')
+    symlinkSync('/usr/lib', link)
+    const print = (cwd: string) => printedBy(readCommandDefaults(NOTHING), ['printenv', 'PWD'], { cwd })
+    expect(await Promise.all([`${link}/`, `${link}/..`].map(print))).toEqual([[link], ['/usr']])
   })
 
   test('a variable of the task beats one of the machine, and that beats the node and the account', async () => {

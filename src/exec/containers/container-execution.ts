@@ -130,7 +130,16 @@ export class ContainerExecution implements Execution {
     const stopSignal = container.usesImageDefaults ? container.resolved?.stopSignal : undefined
     // Stop tar from restoring file owners, as it does when run as root. A guest's container is not allowed to change owners.
     const forGuest = container.isConfined === true && { TAR_OPTIONS: '--no-same-owner' }
-    const all = { PYTHONUNBUFFERED: '1', ...forGuest, ...env, ...spec.defaultEnv, ...spec.env }
+    // No engine sets `PWD`. A command that joins a container without a folder of its own inherits both from it.
+    const PWD = spec.cwd ?? (isOwn ? container.resolved?.workdir : undefined)
+    const all = {
+      PYTHONUNBUFFERED: '1',
+      ...(PWD && { PWD }),
+      ...forGuest,
+      ...env,
+      ...spec.defaultEnv,
+      ...spec.env,
+    }
     const isExecThroughShell = !isOwn && splitEnvForFileAndPipe(all, container.secretNames).piped !== ''
     const inherited = isExecThroughShell && (await this.readNonShellVariables())
     const { plain, piped } = splitEnvForFileAndPipe({ ...inherited, ...all }, container.secretNames)

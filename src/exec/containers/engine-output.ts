@@ -144,6 +144,7 @@ const words = z.array(z.string()).nullish()
 const configSchema = z
   .object({
     Entrypoint: words,
+    WorkingDir: z.string().nullish(),
     Cmd: words,
     Env: words,
     User: z.string().nullish(),
@@ -169,6 +170,7 @@ export function parseImageInspection(stdout: string): Omit<ResolvedImage, 'engin
   const signal = (config?.StopSignal ?? '').toUpperCase().replace(/^SIG/, '')
   return {
     id: stdout.slice(0, at).replace(/^sha256:/, ''),
+    workdir: config?.WorkingDir || '/',
     // `ENTRYPOINT [""]` clears the entry point of the base image.
     entrypoint: config?.Entrypoint?.[0] ? config.Entrypoint : [],
     command: config?.Cmd ?? [],

@@ -1,5 +1,5 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { homedir, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { deliverMessage } from '../../../src/features/reactions/node/deliver.ts'
@@ -76,6 +76,13 @@ test('a command gets the text as it is, and no secret of the node', async () => 
     command: ['sh', '-c', '(cat; echo "$POPULI_EVENT_NODE$VOX_MESH_TOKEN") > "$0"', out],
   })
   expect(readFileSync(out, 'utf8')).toBe(`${text}\nattic\n`)
+})
+
+test("a command has its own folder in PWD, and nothing of the node's terminal", async () => {
+  vi.stubEnv('TMUX', 'of-the-node')
+  const script = 'BEGIN { print ENVIRON["PWD"] ENVIRON["TMUX"] > ARGV[1] }'
+  await send({ name, type: 'command', command: ['awk', script, out] })
+  expect(readFileSync(out, 'utf8')).toBe(`${homedir()}\n`)
 })
 
 test('the desktop gets the text as one argument, and a missing program is named', async () => {

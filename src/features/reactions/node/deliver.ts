@@ -12,6 +12,7 @@ import {
   unreachable,
 } from '../../../base/index.ts'
 import { formatDuration } from '../../../base/values/index.ts'
+import { isSessionVariable } from '../../../exec/index.ts'
 import { absent } from '../../../node/control/index.ts'
 import { requestExternalUrl, toJson } from '../../../node/index.ts'
 import { isMacos, isOutsideMacDesktop } from '../../../os/index.ts'
@@ -200,8 +201,10 @@ function execute(
   message: NotificationMessage,
   signal: AbortSignal,
 ): Promise<void> {
-  const inherited = Object.entries(process.env).filter(([name]) => !isNodeSecretVariable(name))
-  const env = { ...Object.fromEntries(inherited), ...buildEventEnv(message) }
+  const inherited = Object.entries(process.env).filter(
+    ([name]) => !isNodeSecretVariable(name) && !isSessionVariable(name),
+  )
+  const env = { ...Object.fromEntries(inherited), PWD: homedir(), ...buildEventEnv(message) }
   return new Promise((resolve, reject) => {
     const fail = (why: string): void => reject(new CodedError('notify.failed', { channel, why }))
     // The output is dropped, because programs such as curl repeat their secret arguments in it.
