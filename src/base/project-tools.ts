@@ -17,6 +17,8 @@ export const PROJECT_TOOLS = {
   trackerStores: ['mlruns', 'mlflow.db'],
   /** Output folders of trackers and package builders, which no later command reads. */
   neverInputs: /(^|\/)(mlruns|wandb|[^/]+\.egg-info)(\/|$)/,
+  /** The files in which dotenv and Compose look for secrets, without their templates. */
+  envFiles: /(^|\/)\.env(\.[^/]+)?(?<!\.(example|sample|template|dist|defaults))$/,
   /** DVC's locks, and the refs that it uses while an experiment runs. */
   scratchFolder: '.dvc/tmp',
   scratchRefs: ' refs/exps/exec/',

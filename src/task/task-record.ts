@@ -103,6 +103,8 @@ const folderSchema = z.object({
   /** Paths that are uploaded despite the ignore rules. Stored for later scans of the folder. */
   also: z.array(z.string()).readonly().optional(),
   keep: z.array(z.string()).readonly().optional(),
+  /** Whether a file such as `.env` is uploaded, which placement treats as a secret. */
+  hasEnvFile: z.boolean().optional(),
   /** Id ranges of the task's direct and indirect dependencies. Their result files are uploaded regardless of size. */
   after: z.array(rangeSchema).readonly().optional(),
   /** The folder's git commit at the time of the upload, and whether it had uncommitted changes. */

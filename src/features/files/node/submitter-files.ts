@@ -183,7 +183,7 @@ export class SubmitterFiles implements ResultDownloadService {
         ...(nested && !folder.followsEdits ? warnAboutNested(nested) : []),
       ]
       const { files, bytes, unsaved, uploaded } = seen
-      const folderSeen = { git: seen.git, after: seen.after }
+      const folderSeen = { git: seen.git, after: seen.after, hasEnvFile: seen.hasEnvFile }
       return {
         request: {
           ...request,

@@ -216,6 +216,7 @@ export const FILES_PROCESS_OPERATIONS = {
       /** For a dry run: the files, or the names in the folder itself if there are many. */
       uploaded: z.array(z.strictObject({ path: z.string(), ...size })).optional(),
       hasStart: z.boolean().optional(),
+      hasEnvFile: z.boolean().optional(),
       hasCheckpoints: z.boolean().optional(),
       ...warnings,
       after: idRanges.optional(),

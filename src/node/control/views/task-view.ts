@@ -469,6 +469,7 @@ export type RunRequest = z.infer<typeof runRequestSchema> & {
     | {
         readonly git?: { commit: string; isDirty: boolean } | undefined
         readonly after?: readonly (readonly [number, number])[] | undefined
+        readonly hasEnvFile?: boolean | undefined
       }
     | undefined
   /** The request before any node has changed it, which is stored with the snapshot. */

@@ -465,6 +465,7 @@ function summarize(
     ...toWarnings([...notices, ...notice('files.decomposed', { paths: decomposed.map(({ path }) => path) })]),
     ...(live.size > 0 && { unsaved: sizeOf(entries.filter(({ path }) => live.has(path))) }),
     ...(hasCheckpoints && { hasCheckpoints }),
+    ...(entries.some((one) => isFile(one) && PROJECT_TOOLS.envFiles.test(one.path)) && { hasEnvFile: true }),
     ...(start !== undefined && { hasStart: entries.some(({ path }) => path === start) }),
   }
 }
