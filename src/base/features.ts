@@ -55,6 +55,7 @@ export const PROTOCOL_FEATURES = {
   same_code: 'As a keeper, the node adds no results of other tasks to the inputs of `retry --same-code`.',
   schedule_rewinds:
     'The replicated log can set a schedule back after a wrong clock has moved it into the future.',
+  trusted_workers: 'As a keeper, the node gives secrets to a worker only if it is named or trusted.',
 } as const satisfies Record<string, string>
 
 export type ProtocolFeature = keyof typeof PROTOCOL_FEATURES

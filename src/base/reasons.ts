@@ -151,6 +151,10 @@ export const REASONS = {
     'the node is a rented machine, and the task has secrets',
     'name the node with `--on` to trust it with them',
   ),
+  secrets_need_trust: reason(
+    'the node has the role worker, and the task has secrets or uploads a `.env` file',
+    'name the node with `--on`, or trust it with `populi guests trust NODE`',
+  ),
   files_missing: reason(
     'the node runs an older version of populi, which cannot receive files with commands',
     'update populi on that node',

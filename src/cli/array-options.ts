@@ -107,9 +107,10 @@ async function lendingMachines(
             ? undefined
             : reasons.find((one) => !BUSY.test(one)),
     }))
-  const leftOut = judged.flatMap(({ node, reason }) =>
-    reason === undefined ? [] : `${node} is left out: ${formatReasonWithCode(reason)}`,
-  )
+  const leftOut = judged.flatMap(({ node, reason }) => {
+    const remedy = reason === 'secrets_need_trust' ? `; \`populi guests trust ${node}\` includes it` : ''
+    return reason === undefined ? [] : `${node} is left out: ${formatReasonWithCode(reason)}${remedy}`
+  })
   for (const line of leftOut) await cli.tell(line)
   const machines = judged.flatMap(({ node, reason }) => (reason === undefined ? node : []))
   if (machines.length === 0) throw new CodedError('task.nowhere')

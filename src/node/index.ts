@@ -71,8 +71,10 @@ export {
   type GuestShare,
   loadGuestShares,
   loadTrustedSubmitters,
+  loadTrustedWorkers,
   saveGuestShares,
   saveTrustedSubmitters,
+  saveTrustedWorkers,
 } from './members/trust-store.ts'
 export { ExpulsionCommands } from './mesh/expelling.ts'
 export { type GuestSandboxPolicy, HookSet, type TaskLoopback } from './mesh/hooks.ts'

@@ -97,6 +97,8 @@ const generalConditions = (node: string): Partial<Record<Reason, string>> => ({
   worker_not_alive: `${node} must come back`,
   worker_not_connected: `${node} must be connected to this node`,
   worker_not_trusted: `${node} has the role worker, so the pool needs \`trust_workers=True\``,
+  secrets_stay_home: `the task must be submitted with \`--on ${node}\`, because ${node} is rented`,
+  secrets_need_trust: `${node} gets secrets and .env files only with \`--on ${node}\`, or after \`populi guests trust ${node}\``,
   worker_is_submitter: `${node} must join again with the role worker or admin`,
   worker_runs_no_commands: `the task needs a Linux machine, but ${node} is a Mac`,
   worker_refuses_remote: `${node} must lend itself, with \`populi lend on\` there`,

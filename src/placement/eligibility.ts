@@ -41,6 +41,8 @@ export function findPlacementBlockers(
       found.push('terminals_missing')
     if (task.hasFiles && candidate.machine !== undefined && !candidate.takesFiles) found.push('files_missing')
     if (task.hasSecrets === true) objectToSecrets(found, candidate, isNamed)
+    if (task.needsTrust === true && (!isNamed || task.isEverywhere) && isUntrustedWorker(task, candidate))
+      found.push('secrets_need_trust')
     if (candidate.hasUnreliableClock === true && mayMoveElsewhere(task, candidate, policy))
       found.push('clock_unreliable')
   }
@@ -54,6 +56,11 @@ export function findPlacementBlockers(
 const mayMoveElsewhere = ({ moves }: PlacementTask, candidate: Candidate, policy: PlacementPolicy): boolean =>
   policy.onlyMachine !== candidate.peer &&
   (moves === 'always' || (moves === 'unless-bound' && candidate.needsLeases === true))
+
+const isUntrustedWorker = (
+  { trustedWorkers }: PlacementTask,
+  { hasWorkerRole, peer, isTrusted }: Candidate,
+): boolean => hasWorkerRole === true && !(trustedWorkers?.includes(peer) ?? isTrusted)
 
 function objectToSecrets(found: Reason[], candidate: Candidate, isNamed: boolean): void {
   if (candidate.machine !== undefined && candidate.takesSecrets !== true) found.push('secrets_missing')

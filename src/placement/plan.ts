@@ -43,6 +43,12 @@ export interface PlacementTask {
   /** The machines that have the task's image, if the user has built it. */
   readonly imageOn?: readonly string[]
   readonly hasSecrets?: boolean
+  /** Whether a machine with the role worker must be named or trusted. */
+  readonly needsTrust?: boolean
+  /** `on` comes from `--everywhere`, so the user has not named that machine. */
+  readonly isEverywhere?: boolean
+  /** Replaces `Candidate.isTrusted` for a task that another machine has handed over. */
+  readonly trustedWorkers?: readonly string[] | undefined
   readonly adminsOnly?: boolean | undefined
   /** A folder is uploaded with the command. */
   readonly hasFiles: boolean
@@ -120,6 +126,8 @@ export interface Candidate {
   readonly isSubmitter: boolean
   /** The node's role lets it run commands but not submit them. */
   readonly hasWorkerRole?: boolean
+  /** Whether this node trusts the worker with secrets. */
+  readonly isTrusted?: boolean
   /** The node's operating system is not supported for running commands, even local ones. */
   readonly runsNoCommands?: boolean
   /** Set if the submitter's tasks need a sandbox on this candidate and none is available. The value is the reason. */

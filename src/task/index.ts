@@ -68,6 +68,7 @@ export { cancelLatencyMs, computeRunDurationMs, type RunStateChange } from './ru
 export {
   hasSecrets,
   listSecretValues,
+  needsTrustedWorker,
   redactSecretSources,
   type SecretValues,
   secretsToMask,

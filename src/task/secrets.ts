@@ -2,7 +2,7 @@
  * The secret variables of a task (ADR 0086). Stored records hold only their names. The values are sent next to an offer's payload, and
  * the worker adds them to the command's environment in memory only.
  */
-import { CodedError } from '../base/index.ts'
+import { CodedError, LAUNCHER_TOKEN_VARIABLE } from '../base/index.ts'
 import type { TaskOfferEnvelope } from './messages.ts'
 import { commandOf, type PlaceholderTerms, type Work } from './work.ts'
 
@@ -13,6 +13,10 @@ const secretNamesOf = (work: Work | undefined): readonly string[] =>
 
 export const hasSecrets = (work: Work | undefined): boolean =>
   work !== undefined && commandOf(work)?.secrets !== undefined
+
+/** Whether a worker must be named or trusted. The token of a launcher does not count, because it is made for the task's own machines. */
+export const needsTrustedWorker = (secrets: object = {}, hasEnvFile = false): boolean =>
+  hasEnvFile || Object.keys(secrets).some((name) => name !== LAUNCHER_TOKEN_VARIABLE)
 
 const FROM_FILE = 'file'
 

@@ -149,6 +149,11 @@ describe.skipIf(!canRun)('an admin that lends, and a submitter', () => {
     expect((await asGuest('/bin/pwd; ls -A ..', '--same-path')).out).toBe(`${project}\nproject\n`)
   })
 
+  it("a guest's command has its folder in PWD, also without a shell", async () => {
+    const { out } = await typedIn(project, laptop, ['run', '--on', 'desk', '--', 'printenv', 'PWD'])
+    expect(out).toBe('/home/populi-guest\n')
+  })
+
   it('a guest can write only into its own folders', async () => {
     const tries =
       'for at in /usr /etc / ~ /tmp $POPULI_ARTIFACTS; do touch $at/.x && echo yes || echo no; done'

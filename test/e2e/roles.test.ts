@@ -1,5 +1,5 @@
 /** A rented machine joins as a worker, and a build server as a submitter. */
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
@@ -25,11 +25,9 @@ let ci: DemoNode
 
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'populi-roles-'))
-  ;[desk, box, ci] = ['desk', 'box', 'ci'].map((name) => new DemoNode(folder, name)) as [
-    DemoNode,
-    DemoNode,
-    DemoNode,
-  ]
+  ;[desk, box, ci] = ['desk', 'box', 'ci'].map(
+    (name) => new DemoNode(folder, name, { VOX_MESH_LABELS: name }),
+  ) as [DemoNode, DemoNode, DemoNode]
   await desk.cli(['init', '--node-id', 'desk'])
   await desk.up()
   // The mesh knows roles as soon as its leader has seen that all machines do.
@@ -74,6 +72,40 @@ it('the worker runs commands of the admin and of the submitter, which reads thei
   const taskId = (await ci.cli(['submit', '--on', 'box', '--', 'echo', 'later'])).trim()
   await ci.cli(['wait', taskId])
   expect(await ci.cli(['logs', taskId])).toBe('later\n')
+})
+
+it('the worker gets secrets when it is named, or trusted by the machine that has them', async () => {
+  await expect(box.cli(['guests', 'trust', 'box'])).rejects.toThrow('needs the role admin or submitter')
+  for (const from of [desk, ci]) {
+    await from.cli(['secret', 'set', 'A'], 'hf_0123456789')
+    const run = (...options: string[]) =>
+      from.call(['run', '--label', 'box', '--secret', 'A', ...options, '--', 'printenv', 'A'])
+    const refused = await run()
+    expect(refused).toMatchObject({ code: 1, out: '' })
+    expect((await run('--on', 'box')).out).toBe('hf_0123456789\n')
+    await from.cli(/`populi (guests .*?)`/.exec(refused.err)?.[1]?.split(' ') ?? [])
+    expect((await run()).out).toBe('hf_0123456789\n')
+    await from.cli(['guests', 'confine', 'box'])
+    expect((await run()).code).toBe(1)
+  }
+})
+
+it('`--everywhere` does not name the worker for secrets', async () => {
+  const { out, err } = await desk.call(['run', '--everywhere', '--env', 'HOME', '--', 'echo', 'ran'])
+  expect(out.match(/ran/g)).toHaveLength(1)
+  expect(err).toContain('`populi guests trust box`')
+})
+
+it('the worker gets no folder with a .env file, unless that is ignored', async () => {
+  const project = await mkdtemp(join(folder, 'project-'))
+  for (const name of ['.env', '.env.example']) await writeFile(join(project, name), 'A=1\n')
+  const run = (...options: string[]) =>
+    desk.call(['run', '--label', 'box', '--files', ...options, '--', 'cat', '.env.example'], '', project)
+  expect((await run('--dry-run')).out).toContain('secrets_need_trust')
+  for (const options of [[], ['--array', '1-2'], ['--everywhere']])
+    expect(await run(...options)).toMatchObject({ out: '', err: expect.stringContaining('guests trust box') })
+  await writeFile(join(project, '.populiignore'), '.env\n')
+  expect((await run()).out).toBe('A=1\n')
 })
 
 it('the worker gives no commands, invites nobody and orders nothing, and says what is needed', async () => {

@@ -1,7 +1,9 @@
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { mkdtemp, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
 import { RELEASES } from '../../bootstrap/testbeds/released/releases.ts'
-import { untilConnected } from '../e2e/support/conditions.ts'
+import { PATIENT, untilConnected } from '../e2e/support/conditions.ts'
 import { typedIn } from '../e2e/support/mesh.ts'
 import { BareAgent } from '../features/mcp/clients.ts'
 import type { Machine } from './support/machine.ts'
@@ -97,6 +99,51 @@ it.each(RELEASES.filter(({ version }) => version.startsWith('0.3.')))(
     await typed(desk, 'submit --keeper attic --on attic --secret A -- sleep 600')
     expect((await typed(desk, 'secret remove A')).err).toContain('attic has an older version')
     await typed(desk, 'cancel last')
+  },
+  STEP_MS,
+)
+
+it.each(RELEASES.filter(({ version }) => version.startsWith('0.5.')))(
+  "3 real nodes: a keeper of version $version gets no secrets that it would pass to any worker, and today's goes by the laptop's trust",
+  async (release) => {
+    const released = await ReleasedMachines.of(release)
+    onTestFinished(() => released.end())
+    const desk = released.add('desk')
+    const laptop = released.add('laptop', TODAY, 0, { VOX_MESH_DEVICE_CLASS: 'laptop' })
+    const box = released.add('box', released.program, 0, { VOX_MESH_LABELS: 'box' })
+    await formMesh(desk, [laptop], () => undefined)
+    const invite = await vi.waitFor(() => desk.cli(['invite', '--role', 'worker']), PATIENT)
+    await box.cli(['join', '-', '--node-id', 'box'], invite)
+    await box.up()
+    await untilConnected([desk, laptop, box])
+    await laptop.cli(['secret', 'set', 'A'], 'hf_0123456789')
+    const project = await mkdtemp(join(released.folder, 'project-'))
+    await writeFile(join(project, '.env'), 'A=1\n')
+    const submit = async (options: string) => {
+      const line = `submit --keeper desk --label box ${options} -- true`
+      const { out, err, code } = await typedIn(project, laptop, line.split(' '))
+      if (code !== 0) return err
+      const ended = await laptop.call(['wait', out.trim()])
+      return ended.out + ended.err
+    }
+
+    for (const options of ['--secret A', '--files'])
+      expect(await submit(options)).toContain('needs an update')
+    expect(await submit('--secret A --on box')).toContain('completed on box')
+    await laptop.cli(['guests', 'trust', 'box'])
+    expect(await submit('--secret A')).toContain('completed on box')
+
+    for (const machine of [desk, laptop]) {
+      await machine.end('SIGTERM')
+      machine.install(TODAY)
+      await machine.up()
+      await untilConnected([desk, laptop, box])
+    }
+    expect(await submit('--secret A')).toContain('completed on box')
+    await laptop.cli(['guests', 'confine', 'box'])
+    await desk.cli(['guests', 'trust', 'box'])
+    for (const options of ['--secret A', '--files'])
+      expect(await submit(options)).toContain('guests trust box')
   },
   STEP_MS,
 )

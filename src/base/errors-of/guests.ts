@@ -3,10 +3,10 @@ import { type ErrorEntry, entry } from '../error-entry.ts'
 /** Errors about guests: untrusted submitters whose tasks run in a sandbox. */
 export const GUEST_ERRORS = {
   'guest.not_submitter': entry(
-    '{node} has the role {role}, and only submitters are confined or trusted',
+    '{node} has the role {role}, but `share` is for submitters, and `trust` and `confine` are for submitters and workers',
     400,
     2,
-    '`populi guests` lists the submitters',
+    '`populi guests` lists them',
   ),
   'guest.no_sandbox': entry(
     'the machine cannot confine the task of a guest: {reason}',

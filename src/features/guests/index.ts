@@ -1,4 +1,4 @@
-/** Confines the tasks of submitters (docs/guides/guests.md, ADR 0087). */
+/** Confines the tasks of submitters (docs/guides/guests.md, ADR 0087), and keeps which submitters and workers are trusted. */
 
 import { defineFeature } from '../feature.ts'
 import { addGuests } from './cli/guests.ts'

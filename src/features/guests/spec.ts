@@ -2,7 +2,7 @@
 
 import { z } from 'zod'
 import { defineCall, list, nodeIdField, optional, text } from '../../node/control/index.ts'
-import { EXECUTING_ROLES } from '../../node/roles/index.ts'
+import { ALL, EXECUTING_ROLES } from '../../node/roles/index.ts'
 
 const blockerField = optional(z.object({ reason: text, cause: text, hint: text }))
 const shareFlags = { privateFiles: z.boolean(), hostNetwork: z.boolean() }
@@ -22,15 +22,17 @@ const guestsSchema = z.lazy(() =>
         reaches: optional(z.object({ paths: list(z.object({ name: text, path: text })), ...shareFlags })),
       }),
     ),
+    /** The machines with the role worker. A trusted one gets this machine's secrets without being named. */
+    workers: optional(list(z.object({ nodeId: nodeIdField, isTrusted: z.boolean() }))),
   }),
 )
 export type GuestsView = z.infer<typeof guestsSchema>
 
 export const GUESTS_CALLS = {
-  /** Trusts or confines a submitter on this machine, tests the sandbox, and returns the effective settings. */
+  /** Trusts or confines a submitter or worker on this machine, tests the sandbox, and returns the effective settings. */
   guests: defineCall({
     route: 'POST /v1/guests',
-    roles: EXECUTING_ROLES,
+    roles: ALL,
     input: z.object({ change: optional(z.object({ node: text, isTrusted: z.boolean() })) }),
     output: guestsSchema,
     // Each trial of the sandbox has its own timeout, which is longer than that of a call.

@@ -468,6 +468,7 @@ export class CoreControlHandlers implements CoreHandlers {
       ...buildGroupTaskFields(request),
       fallback: request.fallback ?? 'local',
       mayBind: request.mayBind,
+      folder: request.folderSeen,
       array: request.array && buildBatchTaskFields(request).array,
     }
     const view = buildExplanationView(queue.explain(queue.withGpuKind(whole)).plan, undefined, undefined)

@@ -1,4 +1,4 @@
-/** The submitters whose tasks run here without a sandbox, and what the owner shares with the others. Stored by peer id, because a joining machine chooses its own name. */
+/** The submitters whose tasks run here without a sandbox, what the owner shares with the others, and the workers that get secrets. Stored by peer id, because a joining machine chooses its own name. */
 
 import { z } from 'zod'
 import { encode, type Logger, type PeerId, parsePeerId } from '../../base/index.ts'
@@ -14,6 +14,14 @@ export const loadTrustedSubmitters = (meta: MetaStore, logger: Logger): readonly
 
 export const saveTrustedSubmitters = (meta: MetaStore, peers: readonly PeerId[]): Promise<void> =>
   meta.put(KEY, encode([...peers]))
+
+const WORKERS_KEY = 'trusted-workers'
+
+export const loadTrustedWorkers = (meta: MetaStore, logger: Logger): readonly PeerId[] =>
+  loadSavedItems(meta, WORKERS_KEY, peerSchema, 'trusted worker', logger)
+
+export const saveTrustedWorkers = (meta: MetaStore, peers: readonly PeerId[]): Promise<void> =>
+  meta.put(WORKERS_KEY, encode([...peers]))
 
 const SHARES_KEY = 'guest-shares'
 

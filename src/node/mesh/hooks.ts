@@ -89,6 +89,8 @@ export interface Hooks {
   readonly taskFiles?: TaskFiles
   readonly resultDownloads?: ResultDownloadService
   readonly secrets?: TaskSecretStore
+  /** The machines with the role worker that get this machine's secrets without being named. */
+  readonly trustedWorkers?: () => readonly PeerId[]
   readonly rankCommand?: SubmitterContext['rankCommand']
   readonly sleepers?: WakeableMachines
   /** Lets a feature take this machine offline: while `isCut` is true, the node neither listens nor dials. */

@@ -62,6 +62,7 @@ export interface PlacementMeshState {
   readonly isOutdated: (peer: PeerId) => boolean
   readonly isSubmitter: (peer: PeerId) => boolean
   readonly hasWorkerRole: (peer: PeerId) => boolean
+  readonly trustedWorkers?: readonly PeerId[] | undefined
   readonly sleepers?: WakeableMachines | undefined
   readonly traits?: Pick<MachineTraitStore, 'gpuKindsOf'> | undefined
 }
@@ -85,6 +86,7 @@ export function buildPlacementCandidates(mesh: PlacementMeshState): readonly Can
       isOutdated: member.record !== undefined && mesh.isOutdated(peer),
       isSubmitter: mesh.isSubmitter(peer),
       ...(mesh.hasWorkerRole(peer) && { hasWorkerRole: true }),
+      ...(mesh.trustedWorkers?.includes(peer) && { isTrusted: true }),
       ...((self ? mesh.runsNoCommandsHere : record?.no_commands) && { runsNoCommands: true }),
       noSandbox: guestBlocker(record, mesh),
       remoteExecute: record?.remote_execute === true,

@@ -105,6 +105,7 @@ interface PlacementQueueInit extends Pick<PlacementMeshState, 'traits'> {
   readonly onGpusWanted: (peer: PeerId, uuids: readonly string[]) => void
   readonly hooks: {
     one(name: 'sleepers'): WakeableMachines | undefined
+    one(name: 'trustedWorkers'): (() => readonly PeerId[]) | undefined
     all(name: 'filter'): readonly PlacementFilter[]
   }
   readonly registry: Pick<MemberRegistry, 'roleOf'>
@@ -193,9 +194,13 @@ export class PlacementQueue {
     ) {
       const missing = explainBlockingSettings(task, candidates, policy, remote.switchedOffBecause)
       const plan = planPlacement(task, candidates, policy)
-      // Add the unmet conditions for these two reasons, because their standard messages lack the sizes and names that the user needs.
+      // Add the unmet conditions for these reasons, because their standard messages lack the sizes and names that the user needs.
       const facts = plan.verdicts.flatMap(({ reasons, conditions }) =>
-        reasons.every((one) => one === 'gpu_too_small' || one === 'option_unmet') ? conditions : [],
+        reasons.every(
+          (one) => one === 'gpu_too_small' || one === 'option_unmet' || one === 'secrets_need_trust',
+        )
+          ? conditions
+          : [],
       )
       const detail = [
         describeLargestMachine(task, candidates) ?? [],
@@ -424,8 +429,10 @@ export class PlacementQueue {
     const judged = this.init.config.bindsTasks ? about : { ...about, mayBind: false }
     const task = this.applyFilters(buildPlacementTask(isFiller ? asFiller(judged) : judged))
     const overbooking = about.partOf && this.node.submitter.overbookingOf(about.partOf)
+    const { array } = (about.partOf && this.node.submitter.get(about.partOf)?.task.record) || {}
     return this.missingPrograms.apply(about, {
       ...task,
+      ...(array?.machines && { isEverywhere: true }),
       overbooking: overbooking || undefined,
       isOutsideCanary: this.isOutsideCanary(about),
       isBackground: this.node.submitter.pools.isBackground(about.taskId),
@@ -531,6 +538,7 @@ export class PlacementQueue {
       isOutdated: (peer) => !features.canReadState(peer),
       isSubmitter: (peer) => this.init.registry.roleOf(peer) === 'submitter',
       hasWorkerRole: (peer) => this.init.registry.roleOf(peer) === 'worker',
+      trustedWorkers: this.init.hooks.one('trustedWorkers')?.(),
       sleepers: this.init.hooks.one('sleepers'),
     })
   }

@@ -14,6 +14,7 @@ import {
   functionCallOf,
   hasSecrets,
   isInteractiveOrNested,
+  needsTrustedWorker,
   type TaskRecord,
   uploadedFolderOf,
 } from '../../task/index.ts'
@@ -37,7 +38,7 @@ export type PlacementFields = Pick<
   | 'array'
   | 'fallback'
   | 'mayBind'
->
+> & { readonly folder?: { readonly hasEnvFile?: boolean | undefined } | undefined }
 
 /** Whether the task may restart on another machine when its worker is lost. */
 function movesOf(about: PlacementFields): PlacementTask['moves'] {
@@ -66,6 +67,10 @@ export function buildPlacementTask(about: PlacementFields): PlacementTask {
     isForNow: isInteractiveOrNested(work),
     moves: movesOf(about),
     ...(hasSecrets(work) && { hasSecrets: true }),
+    ...(needsTrustedWorker(commandOf(work)?.secrets, about.folder?.hasEnvFile) && {
+      needsTrust: true,
+      trustedWorkers: demand.trustedWorkers,
+    }),
     hasFiles: uploadedFolderOf(work) !== undefined,
     filesBytes: uploadedFolderOf(work)?.bytes ?? 0,
   }

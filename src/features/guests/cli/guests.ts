@@ -15,9 +15,9 @@ interface ShareOptions {
 export function addGuests(cli: Cli, program: Command): void {
   addCommand(cli, program, 'guests', {
     group: 'machines',
-    summary: 'show or choose which submitters run in a sandbox here',
+    summary: 'show or choose which submitters and workers are trusted here',
     description:
-      'A machine with the role submitter is a guest: its tasks run in a sandbox of bubblewrap. Without arguments, the command tries the sandbox and lists what each submitter can reach. `share` gives new tasks of a guest what its options name, and takes away the rest. After `trust`, tasks of that submitter can do everything that the account of this node can do, which includes acting as this machine. `confine` ends that for new tasks. The choice counts on this machine only.',
+      'A machine with the role submitter is a guest: its tasks run in a sandbox of bubblewrap. Without arguments, the command tries the sandbox and lists what each submitter can reach. `share` gives new tasks of a guest what its options name, and takes away the rest. After `trust`, tasks of that submitter can do everything that the account of this node can do, which includes acting as this machine. `confine` ends that for new tasks. A machine with the role worker gets a task with secrets or a `.env` file only if `--on` names it, or after `trust`. Each choice counts on this machine only.',
     examples: [
       'populi guests',
       'populi guests share friend --path models',
@@ -25,10 +25,10 @@ export function addGuests(cli: Cli, program: Command): void {
       'populi guests confine ci',
     ],
     run: async (options, [word, node]) => {
-      refuseOnMacos('guests')
+      if (word !== 'trust' && word !== 'confine') refuseOnMacos('guests')
       const action = word && parseValueOrThrow(choiceKind(['share', 'trust', 'confine']), 'action', word)
       if (action && node === undefined)
-        throw invalidInput('node', '', `the name of a submitter, as in \`populi guests ${action} ci\``)
+        throw invalidInput('node', '', `the name of a machine, as in \`populi guests ${action} ci\``)
       const { path: paths = [], privateFiles = false, hostNetwork = false } = options as ShareOptions
       if (action === 'share' && node !== undefined)
         await cli.clientOf(GUESTS_CALLS).shareWithGuest({ node, paths, privateFiles, hostNetwork })
@@ -40,11 +40,13 @@ export function addGuests(cli: Cli, program: Command): void {
         )
       const change =
         node === undefined || action === 'share' ? undefined : { node, isTrusted: action === 'trust' }
-      await cli.answer(await cli.clientOf(GUESTS_CALLS).guests({ change }), textOf)
+      const view = await cli.clientOf(GUESTS_CALLS).guests({ change })
+      const isWorker = view.workers?.some(({ nodeId }) => nodeId === node?.toLowerCase())
+      await cli.answer(view, () => (isWorker ? '' : textOf(view)) + describeWorkers(view))
     },
   })
-    .argument('[share|trust|confine]', 'what to do with the submitter')
-    .argument('[node]', 'name of the submitter')
+    .argument('[share|trust|confine]', 'what to do with the machine')
+    .argument('[node]', 'name of the submitter or worker')
     .option(
       '--path <name>',
       'share this entry of `[paths]`, read-only; can be repeated',
@@ -77,6 +79,15 @@ function describeGuest(
       : []),
   ].join('\n')
 }
+
+const describeWorkers = ({ workers = [] }: GuestsView): string =>
+  workers
+    .map(({ nodeId, isTrusted }) =>
+      isTrusted
+        ? `The worker ${nodeId} is trusted with the secrets of this machine's tasks. \`populi guests confine ${nodeId}\` ends that.\n`
+        : `The worker ${nodeId} gets secrets only with \`--on ${nodeId}\`, or after \`populi guests trust ${nodeId}\`.\n`,
+    )
+    .join('')
 
 function textOf({ lends, obstacle: blocker, noOwnNetwork, submitters }: GuestsView): string {
   const lines = [

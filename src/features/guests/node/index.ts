@@ -13,9 +13,11 @@ import {
   loadTrustedSubmitters,
   saveTrustedSubmitters,
 } from '../../../node/index.ts'
+import { EXECUTING_ROLES, SUBMITTING_ROLES } from '../../../node/roles/index.ts'
 import type { GUESTS_CALLS } from '../spec.ts'
 import { GuestSandboxManager, guestHomesPath } from './guests.ts'
 import { listSharedPaths, loadOrMigrateShares } from './shares.ts'
+import { WorkerTrust } from './worker-trust.ts'
 
 /** The interval between sandbox tests, and so the longest delay before guests are accepted once bubblewrap is installed. */
 const TRIAL_EVERY_MS = 30_000
@@ -30,6 +32,7 @@ export async function create(host: Host): Promise<FeatureParts<typeof GUESTS_CAL
     listSubmitters(host.registry).filter((peer) => !trusted.includes(peer)),
   )
   const guests = new GuestSandboxManager(host, trusted, shares)
+  const workers = new WorkerTrust(host)
   return {
     handlers: {
       shareWithGuest: async ({ node, ...share }) => {
@@ -37,7 +40,16 @@ export async function create(host: Host): Promise<FeatureParts<typeof GUESTS_CAL
         return {}
       },
       guests: async ({ change }) => {
-        if (change !== undefined) await guests.setTrusted(change.node, change.isTrusted)
+        if (change !== undefined) {
+          const { peer } = host.registry.find(change.node)
+          const isWorker = host.registry.roleOf(peer) === 'worker'
+          // A machine cannot trust itself: the choice belongs to the one that has the secrets or runs the guest.
+          const refusal = host.node.rights.refusalHere(isWorker ? SUBMITTING_ROLES : EXECUTING_ROLES)
+          if (refusal !== undefined) throw refusal
+          await (isWorker
+            ? workers.set(peer, change.isTrusted)
+            : guests.setTrusted(change.node, change.isTrusted))
+        }
         await guests.trySandbox()
         host.node.membership.refreshRecord()
         const { networkBlocker } = guests
@@ -60,6 +72,7 @@ export async function create(host: Host): Promise<FeatureParts<typeof GUESTS_CAL
           obstacle: guests.blockerOf(),
           noOwnNetwork: networkBlocker,
           submitters,
+          workers: workers.list(),
         }
       },
     },
@@ -70,6 +83,7 @@ export async function create(host: Host): Promise<FeatureParts<typeof GUESTS_CAL
       findLoopback: (user, port, taskId) => guests.findLoopback(user, port, taskId),
       mayBeGuest: (socket) => guests.callers.mayBeGuest(socket),
     },
+    trustedWorkers: () => workers.trusted,
     start: () => start(host, guests),
     recordFields: () => recordFields(guests),
     cautions: () => [...ownCautions(host, guests), ...olderWorkers(host, guests)],

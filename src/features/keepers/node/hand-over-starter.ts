@@ -34,6 +34,7 @@ import {
 } from '../../../node/index.ts'
 import { findUsedOptions, requiredFeature } from '../../../node/task-options/index.ts'
 import { isTransientReason } from '../../../placement/index.ts'
+import { needsTrustedWorker } from '../../../task/index.ts'
 import type { TaskLookupService } from '../../anywhere/index.ts'
 import { abridgeTaskView } from '../../anywhere/spec.ts'
 import { areNested } from '../../files/index.ts'
@@ -116,7 +117,7 @@ export class HandOverStarter {
       throw new CodedError('keeper.unfit', { node: host.registry.nameOf(named), why })
     }
     const wanted = named ?? bound
-    const keeper = wanted === undefined ? await this.choose(asked) : this.required(wanted, asked)
+    const keeper = wanted === undefined ? await this.choose(asked) : await this.required(wanted, asked)
     // Dependencies that have already ended on another machine are dropped from `after`.
     const peer = typeof keeper === 'object' ? keeper.peer : host.identity.peerId
     const kept = before.filter((one) => one.peer === peer && one.task.source !== 'history')
@@ -157,11 +158,11 @@ export class HandOverStarter {
   }
 
   /** Checks a keeper that the task must use. An unreachable one is accepted and waited for. @returns `undefined` for this machine. */
-  private required(peer: PeerId, request: RunRequest): KeeperCandidate | undefined {
+  private async required(peer: PeerId, request: RunRequest): Promise<KeeperCandidate | undefined> {
     const { host } = this.init
     if (peer === host.identity.peerId) return undefined
     const machine = describeKeeperCandidate(host, peer)
-    const needs = this.requiredFeatures(request)
+    const needs = await this.listNeeds(request, [machine])
     const isProven = this.listAcceptedTasks(machine, needs).length > 0
     const why =
       this.blockerHere(request) ??
@@ -206,6 +207,34 @@ export class HandOverStarter {
 
   private requiredFeatures(request: RunRequest): readonly string[] {
     return findUsedOptions(this.init.host.taskOptions, request).flatMap((one) => requiredFeature(one) ?? [])
+  }
+
+  private get trustedWorkers(): readonly PeerId[] {
+    return this.init.host.hooks.one('trustedWorkers')?.() ?? []
+  }
+
+  /** The protocol features that a keeper needs. One before version 0.6 would give the task's secrets to any worker. */
+  private async listNeeds(
+    request: RunRequest,
+    keepers: readonly KeeperCandidate[],
+  ): Promise<readonly string[]> {
+    const { registry, hooks } = this.init.host
+    const needs = this.requiredFeatures(request)
+    const isAtRisk =
+      request.on === undefined &&
+      keepers.some(({ isAdmin, record }) => isAdmin && !supportsProtocolFeature(record, 'trusted_workers')) &&
+      registry
+        .list()
+        .some(({ peer }) => registry.roleOf(peer) === 'worker' && !this.trustedWorkers.includes(peer))
+    if (!isAtRisk) return needs
+    // The scan for the snapshot reports an error in the folder.
+    const measured = await hooks
+      .one('folders')
+      ?.measure({ ...request, names: undefined, tasksBefore: [] })
+      .catch(() => undefined)
+    return needsTrustedWorker(request.secrets, measured?.request.folderSeen?.hasEnvFile)
+      ? [...needs, 'trusted_workers']
+      : needs
   }
 
   private blockerHere(request: RunRequest): string | undefined {
@@ -302,7 +331,7 @@ export class HandOverStarter {
     const queues = (isServer(request.demand?.resources) ? [] : handOvers.all())
       .filter(({ task }) => task.endedUnixMs === undefined && !task.restartsAlways)
       .map(({ keeper }) => keeper.peer)
-    const wishes = { on, related, queues, needs: this.requiredFeatures(request) }
+    const wishes = { on, related, queues, needs: await this.listNeeds(request, machines) }
     // All other machines are offline and the task cannot start here. Pick an offline keeper anyway, to take over the task when it returns.
     if (!isAlone || startsHere || request.demand?.noWait) return chooseKeeper(machines, wishes)
     const later = chooseKeeper(
@@ -489,6 +518,9 @@ export class HandOverStarter {
       ...names,
       request: {
         ...request,
+        ...((request.secrets ?? folder) && {
+          demand: { ...request.demand, trustedWorkers: this.trustedWorkers },
+        }),
         folder: folder && {
           ...folder,
           path: basename(folder.path) || 'root',
