@@ -9,6 +9,8 @@ export interface FolderTask extends TaskView {
   readonly checkpoint?: string | undefined
   /** Its keeper was lost before its files had arrived. */
   readonly isOrphaned?: boolean | undefined
+  /** The keeper that was out of reach when the task was given up, and has not answered since. */
+  readonly unaskedKeeper?: string | undefined
 }
 
 const isArriving = ({ folder }: TaskView): boolean =>
@@ -54,6 +56,26 @@ export function warnAboutOpenTasks(
     }),
     ...warnAboutUnfetched(resumed),
   ]
+}
+
+/** Warns only the first task after the loss, because the keeper may never return. `populi retry` has a warning of its own. */
+export function warnAboutGivenUp(
+  { keeper, retryOf, sameCodeAs }: RunRequest,
+  tasks: readonly FolderTask[],
+): Notice[] {
+  const lost = tasks.findLast(
+    ({ unaskedKeeper, taskId, endedUnixMs = 0 }) =>
+      unaskedKeeper !== undefined &&
+      unaskedKeeper !== keeper &&
+      taskId !== retryOf &&
+      tasks.every(({ createdUnixMs }) => createdUnixMs <= endedUnixMs),
+  )
+  if (lost === undefined || sameCodeAs !== undefined) return []
+  return notice('files.results_missing', {
+    reader: 'this task',
+    files: `any results that ${lost.unaskedKeeper} has of task ${lost.taskId}, which was given up`,
+    advice: `\`populi submit\` with \`--keeper ${lost.unaskedKeeper}\` waits for them`,
+  })
 }
 
 export const warnAboutUnfetched = (task: string | undefined): Notice[] =>

@@ -50,7 +50,12 @@ import type {
   ScanSummary,
 } from '../process/index.ts'
 import { helloForNewTree } from '../process/index.ts'
-import { type FolderTask, warnAboutLeftFiles, warnAboutOpenTasks } from './earlier-task-warnings.ts'
+import {
+  type FolderTask,
+  warnAboutGivenUp,
+  warnAboutLeftFiles,
+  warnAboutOpenTasks,
+} from './earlier-task-warnings.ts'
 import { COLLECT_RESULTS, DELETE_SERVER_DATA } from './messages.ts'
 import { resultsIdOf } from './results-id.ts'
 import { checkServerData, type EarlierServer } from './server-data.ts'
@@ -177,6 +182,7 @@ export class SubmitterFiles implements ResultDownloadService {
       const open = request.sameCodeAs ? [] : earlier.filter(({ taskId }) => !includesTask(after, taskId))
       const notices = [
         ...warnAboutLeftFiles(before, path),
+        ...warnAboutGivenUp(request, ofFolder),
         ...aboutServers,
         ...warnAboutOpenTasks(request, open, seen.hasCheckpoints === true),
         ...fromWarnings(seen),
