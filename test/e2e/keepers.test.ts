@@ -579,8 +579,29 @@ it.each(['was given up', 'is in --after'])(
 
     const { out, err } = await typed(laptop, 'logs', '-f', next.out.trim())
     expect(out, next.err + err).toBe('old\n')
+    expect(next.err).not.toContain('lacks')
   },
 )
+
+it('3 real nodes: after a task was given up, the next one that runs without its keeper says what it lacks', async () => {
+  const old = await submit(['--files', '--on', 'nas', '--keeper', 'nas'], `${until('go')}; echo old > out`)
+  const openLid = closeLid(laptop)
+  await writeFile(join(outside, 'go'), '')
+  await typed(nas, 'wait', old)
+  await nas.end('SIGKILL')
+  openLid()
+  await untilAllSee([laptop], 'nas', { status: expect.stringMatching(/suspect|dead/) })
+  await typed(laptop, 'cancel', '--force', old)
+  const queue = (...options: string[]) =>
+    typed(laptop, 'submit', '--files', '--on', 'desk', ...options, '--', 'cat', 'out')
+  const [next, later, advised] = [await queue(), await queue(), await queue('--keeper', 'nas')]
+  await nas.up()
+
+  expect(next.err).toContain(`lacks any results that nas has of task ${old}`)
+  expect(later.err).not.toContain(old)
+  expect((await typed(laptop, 'logs', '-f', advised.out.trim())).out).toBe('old\n')
+  await typed(laptop, 'wait', next.out.trim(), later.out.trim())
+})
 
 it.each(['nas', 'here'])(
   '3 real nodes, keeper %s: a task that resumes names the files that a cancelled one has left',

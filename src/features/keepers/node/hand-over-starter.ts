@@ -502,6 +502,8 @@ export class HandOverStarter {
       retryOf,
       asTyped,
       sameCodeAs,
+      // An unsent task may still go to another keeper.
+      keeper: isUnsent ? undefined : name,
       on: undefined,
       attached: false,
     }

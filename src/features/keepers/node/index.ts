@@ -171,7 +171,16 @@ function informFiles(
     handOvers.all().flatMap((entry) => {
       const { request, folder, isOrphaned } = entry
       const createdUnixMs = entry.atUnixMs as UnixMs
-      if (folder === undefined || !areOverlapping(folder.path, place) || isHandOverAbandoned(entry)) return []
+      if (folder === undefined || !areOverlapping(folder.path, place)) return []
+      // What the keeper last said about the files of such a task is out of date.
+      if (isHandOverAbandoned(entry))
+        return {
+          ...entry.task,
+          createdUnixMs,
+          folder: { path: folder.path },
+          restartsAlways: undefined,
+          unaskedKeeper: entry.keeper.name,
+        }
       return {
         ...handOvers.viewOf(entry),
         createdUnixMs,
