@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { freePorts } from '../../bootstrap/bench/contestant.ts'
 import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
-import { SINCE_0_4 } from '../../bootstrap/testbeds/released/releases.ts'
+import { SINCE_0_4, SINCE_0_5 } from '../../bootstrap/testbeds/released/releases.ts'
 import { untilConnected, untilTask } from '../e2e/support/conditions.ts'
 import { type Machine, PATIENT } from './support/machine.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
@@ -72,16 +72,16 @@ describe.each(SINCE_0_4)('2 real nodes of version $version, killed and upgraded'
 
   afterAll(() => released?.end())
 
-  it('a downloaded result has its maker, and the missing list of inputs is named', async () => {
+  it('a downloaded result has its maker, and its inputs are known or named as missing', async () => {
+    const hasInputs = SINCE_0_5.includes(release)
     expect(await laptop.cli(['task', '--made', pathOf('logged', 'result')])).toMatch(/^name +logged$/m)
     const difference = await laptop.cli(['diff', 'logged', 'running-here'])
     expect(difference.split('\n')).toEqual([
       expect.stringContaining("# command: sh -c 'cp config result' -> "),
       `# folder: ${pathOf('logged')} -> ${pathOf('here')}`,
-      expect.stringContaining('# this machine has no record of the files'),
+      ...(hasInputs ? [] : [expect.stringContaining('# this machine has no record of the files')]),
       '',
     ])
-    expect(await laptop.call(['retry', '--same-code', 'logged'])).toMatchObject({ code: 3, out: '' })
   })
 
   it('a downloaded result that the user has deleted can be restored', async () => {
@@ -90,21 +90,36 @@ describe.each(SINCE_0_4)('2 real nodes of version $version, killed and upgraded'
     expect(read('restored', 'result')).toBe('submitted\n')
   })
 
-  it('a server moves its data with cancel and retry, and then keeps it through a restart', async () => {
-    const printed = (rows: string) => expect.poll(() => laptop.cli(['logs', 'server']), PATIENT).toBe(rows)
-    expect(await laptop.call(['restart', 'server'])).toMatchObject({ code: 4, out: '' })
-    writeFileSync(pathOf('server', 'rows'), 'stale')
-    await laptop.cli(['cancel', 'server'])
-    const refused = await laptop.call(['retry', 'server'])
-    expect([refused.code, refused.out]).toEqual([4, ''])
-    const [, conflict = ''] = /was saved as (\S+)/.exec(refused.err) ?? []
-    renameSync(pathOf('server', conflict), pathOf('server', 'rows'))
-
-    await laptop.cli(['retry', 'server'])
-    await printed('row row\n')
-    await laptop.cli(['restart', 'server'])
-    await printed('row row row\n')
+  it('`retry --same-code` takes the submitted files, if the release has stored them', async () => {
+    rmSync(pathOf('logged', 'result'), { force: true })
+    const retried = await laptop.call(['retry', '--same-code', 'logged'])
+    if (!SINCE_0_5.includes(release)) return expect(retried).toMatchObject({ code: 3, out: '' })
+    await laptop.cli(['wait', retried.out.trim()])
+    expect(read('logged', 'result')).toBe('submitted\n')
   })
+
+  const printed = (rows: string) => expect.poll(() => laptop.cli(['logs', 'server']), PATIENT).toBe(rows)
+
+  if (SINCE_0_5.includes(release))
+    it('a server keeps its data through a restart', async () => {
+      await laptop.cli(['restart', 'server'])
+      await printed('row row\n')
+    })
+  else
+    it('a server moves its data with cancel and retry, and then keeps it through a restart', async () => {
+      expect(await laptop.call(['restart', 'server'])).toMatchObject({ code: 4, out: '' })
+      writeFileSync(pathOf('server', 'rows'), 'stale')
+      await laptop.cli(['cancel', 'server'])
+      const refused = await laptop.call(['retry', 'server'])
+      expect([refused.code, refused.out]).toEqual([4, ''])
+      const [, conflict = ''] = /was saved as (\S+)/.exec(refused.err) ?? []
+      renameSync(pathOf('server', conflict), pathOf('server', 'rows'))
+
+      await laptop.cli(['retry', 'server'])
+      await printed('row row\n')
+      await laptop.cli(['restart', 'server'])
+      await printed('row row row\n')
+    })
 
   it('a result that waited at the keeper is downloaded', async () => {
     await laptop.cli(['wait', 'pending'])

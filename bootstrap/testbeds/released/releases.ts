@@ -27,5 +27,5 @@ export const SINCE_0_3 = RELEASES.filter((release) => !BEFORE_0_3.includes(relea
 /** Version 0.4 stores file contents and a result log, and its guardian keeps detached tasks running without a node. */
 export const SINCE_0_4 = SINCE_0_3.filter(({ version }) => !version.startsWith('0.3.'))
 
-/** Version 0.5 stores the data of servers, whole receipts and the inputs of past tasks. */
+/** Version 0.5 stores the inputs of past runs, and keeps a server's data on its worker. */
 export const SINCE_0_5 = SINCE_0_4.filter(({ version }) => !version.startsWith('0.4.'))
