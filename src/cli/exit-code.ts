@@ -27,6 +27,7 @@ export const hasResultsElsewhere = ({ state, folder, members, error }: End): boo
   folder !== undefined &&
   ((folder.home?.state ?? 'home') !== 'home' ||
     folder.unfetched !== undefined ||
+    (folder.isArriving === true && folder.home === undefined) ||
     (members !== undefined && error !== undefined))
 
 /**

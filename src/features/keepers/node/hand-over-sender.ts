@@ -39,6 +39,9 @@ const SECRET_UPDATE_MS = 3000
 /** Unsent tasks for which one round looks for another machine. Each costs a placement, and thousands may wait. */
 const PROBES_PER_ROUND = 4
 
+/** A task that its keeper has refused has left no files anywhere. */
+const REFUSED = { isOrphaned: false } as const
+
 interface HandOversInit extends HandOverSideInit {
   readonly isThere: (peer: PeerId) => boolean
   /** Called repeatedly while the keeper of an unfinished task is unreachable. */
@@ -378,7 +381,8 @@ export class KeeperHandOverSender {
         const ended = markEndedLocally(now, 'cancelled', why, clock.wall())
         return { ...ended, task: { ...ended.task, reason: 'dependency_failed' } }
       })
-    else if (request === undefined || request.keeper !== undefined) await this.fail(entry, refusal.message)
+    else if (request === undefined || request.keeper !== undefined)
+      await this.fail(entry, refusal.message, REFUSED)
     else
       await submit({
         ...request,
@@ -390,7 +394,7 @@ export class KeeperHandOverSender {
         (thrown: unknown) =>
           /^(node\.stopping|store\.)/.test(toCodedError(thrown).code)
             ? Promise.reject(thrown)
-            : this.fail(entry, refusal.message),
+            : this.fail(entry, refusal.message, REFUSED),
       )
     onAnswered?.(entry, refusal)
   }
@@ -483,14 +487,14 @@ export class KeeperHandOverSender {
   private async fail(
     { taskId }: HandOverRecord,
     error: string,
-    more: Pick<HandOverRecord, 'isGivenUp'> = {},
+    { isOrphaned = true, ...more }: Pick<HandOverRecord, 'isGivenUp' | 'isOrphaned'> = {},
   ): Promise<void> {
     const { clock, onFailed } = this.init
     const hasEnded = this.entries.get(taskId)?.task.endedUnixMs !== undefined
     const entry = await this.change(taskId, (now) => ({
       ...(hasEnded ? now : { ...markEndedLocally(now, 'failed', error, clock.wall()), ...more }),
       state: 'over',
-      ...(!now.isUnsent && { isOrphaned: true }),
+      ...(!now.isUnsent && isOrphaned && { isOrphaned }),
     }))
     if (entry !== undefined && !hasEnded) onFailed?.(entry.task)
   }

@@ -24,6 +24,7 @@ import {
 import { peerErrorSchema } from '../../../node/peers/index.ts'
 import {
   type FilesProgress,
+  isDiskError,
   redactSecretSources,
   type TaskRecord,
   uploadedFolderOf,
@@ -45,6 +46,7 @@ import { ReportedTasks } from './reported-tasks.ts'
 
 /** How long the keeper waits for its own decision on an offer before it replies `pending`. */
 const ANSWER_MS = 500
+const DISK_RETRY_MS = 2000
 
 const verdictSchema = z.object({ taskId: taskIdField, atUnixMs: number, refusal: optional(peerErrorSchema) })
 type Verdict = z.infer<typeof verdictSchema>
@@ -188,7 +190,7 @@ export class Keeper {
   }
 
   private async take(offer: HandOverOffer, owner: PeerId, deciding: Omit<Deciding, 'done'>): Promise<void> {
-    const { rpc, blocker, submit, submitter, files } = this.init
+    const { rpc, blocker, submit, submitter, files, scheduler } = this.init
     const { taskId, idempotencyKey, request } = offer
     const why = blocker(owner)
     if (why !== undefined) throw new CodedError('keeper.unfit', { node: this.init.self, why })
@@ -215,10 +217,19 @@ export class Keeper {
     const { signal } = deciding.withdrawal
     const upload = { owner, taskId, workspace, name: folder.path, spared, wanted, isSnapshot }
     const report = (moved: FilesProgress): void => void Object.assign(deciding, { moved })
-    await files.receive(upload, report, signal, async (path) => {
+    const submitFrom = async (path: string): Promise<void> => {
       if (signal.aborted) throw new CodedError('keeper.withdrawn', { taskId })
       await submit({ ...own, folder: { ...folder, path }, copyOf: { owner, workspace } })
-    })
+    }
+    // A refusal is final, and fails a task that names this keeper or follows one of its tasks.
+    const untilMs = scheduler.now() + LIMITS.keeperDiskErrorMsMax
+    for (; ; await sleep(scheduler, DISK_RETRY_MS)) {
+      try {
+        return await files.receive(upload, report, signal, submitFrom)
+      } catch (thrown) {
+        if (!isDiskError(toCodedError(thrown).code) || scheduler.now() >= untilMs) throw thrown
+      }
+    }
   }
 
   private async report(taskId: TaskId, from: PeerId): Promise<readonly TaskReport[]> {

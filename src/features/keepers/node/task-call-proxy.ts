@@ -161,7 +161,12 @@ export class KeeperTaskCallProxy {
       if (entry?.state === 'over') return handOvers.viewOf(entry)
       if (entry !== undefined && isAwaitingKeeperReply(entry)) continue
       try {
-        return await this.withResults(id, await this.forward(CORE_CALLS.wait, [id, signal]), signal)
+        const view = await this.withResults(id, await this.forward(CORE_CALLS.wait, [id, signal]), signal)
+        // Without the keeper, a worker or the last report may tell of the end, and say nothing about the results.
+        const isSecondHand = view.source === 'note' || view.source === 'worker'
+        const isSilent = isSecondHand && view.state === 'completed' && view.folder?.home === undefined
+        const { folder, state } = this.findHandOver(id) ?? {}
+        if (!isSilent || folder === undefined || state === 'over') return view
       } catch (thrown) {
         if (entry === undefined || signal.aborted) throw thrown
       }
