@@ -1,14 +1,17 @@
-/** `bench array-files`: an array with one member for each file of a folder. The peer is rsync, `ssh xargs -P2`, and rsync back. */
+/** `bench array-files`: an array with one member for each file of a folder. The peers are the last release, and rsync, `ssh xargs -P2` and rsync back. */
+
 import { execFile } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { mkdirSync, mkdtempSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as rest } from 'node:timers/promises'
 import { promisify } from 'node:util'
+import { bundleRelease } from '../testbeds/released/released-program.ts'
 import type { Bench, Report } from './bench.ts'
 import { BenchFailure } from './bench-failure.ts'
 import { REST_MS, rsyncVersion, syncFileSystem } from './files.ts'
-import { packagedMesh } from './packaged-cluster.ts'
+import { packagedMesh, startMesh } from './packaged-cluster.ts'
+import { lastRelease } from './sources.ts'
 import { SshServer } from './ssh-server.ts'
 import { median, rounded } from './stats.ts'
 
@@ -40,9 +43,19 @@ export async function reportArrayFiles(bench: Bench): Promise<Report> {
   const files = Math.ceil((FILES * options.percent) / 100)
   const version = options.peer && rsyncVersion()
   const ssh = version === undefined ? undefined : (await started(new SshServer(folder))).argv()
-  const submitter = await packagedMesh(bench, { POPULI_LEASE_TTL_MS: '120000' })
-  const run = (cwd: string, list: string, ...where: string[]): Promise<string> =>
-    submitter.cli(['run', '--each', '-', '--on', 'n2', ...where, '--', 'gzip', '-k'], list, cwd)
+  const env = { POPULI_LEASE_TTL_MS: '120000' }
+  const submitter = await packagedMesh(bench, env)
+  const release = await lastRelease(folder)
+  const released = await startMesh(
+    { ...bench, folder: mkdtempSync(join(folder, 'old-')) },
+    await bundleRelease(release.root),
+    env,
+  )
+  const runAt =
+    (node: typeof submitter) =>
+    (cwd: string, list: string, ...where: string[]): Promise<string> =>
+      node.cli(['run', '--each', '-', '--on', 'n2', ...where, '--', 'gzip', '-k'], list, cwd)
+  const run = runAt(submitter)
   const withFiles: Way = (cwd, list) => run(cwd, list, '--files')
   const byHand =
     (flag: string): Way =>
@@ -57,12 +70,16 @@ export async function reportArrayFiles(bench: Bench): Promise<Report> {
     const own = await measure(folder, files, withFiles)
     const plain = await measure(folder, files, (cwd, list) => run(cwd, list, '--cwd', cwd))
     const shared = await measure(folder, files, (cwd, list) => run(cwd, list, '--shared-folder'))
+    const old = await measure(folder, files, (cwd, list) => runAt(released)(cwd, list, '--files'))
+    const oldShared = await measure(folder, files, (cwd, list) =>
+      runAt(released)(cwd, list, '--shared-folder'),
+    )
     const peer = ssh ? await measure(folder, files, byHand('')) : 0
     const fsync = ssh ? await measure(folder, files, byHand('--fsync')) : 0
     say(
-      `round ${round}: --files ${own} ms, without ${plain} ms, --shared-folder ${shared} ms${ssh ? `, rsync and ssh ${peer} ms, with --fsync ${fsync} ms` : ''}`,
+      `round ${round}: --files ${own} ms, without ${plain} ms, --shared-folder ${shared} ms, ${release.version} ${old} and ${oldShared} ms${ssh ? `, rsync and ssh ${peer} ms, with --fsync ${fsync} ms` : ''}`,
     )
-    if (round > 0) rounds.push([own, plain, shared, peer, fsync])
+    if (round > 0) rounds.push([own, plain, shared, peer, fsync, old, oldShared])
   }
   const middle = (at: number): number => median(rounds.map((round) => round[at] ?? 0))
   const [timeMs, withoutFilesMs] = [middle(0), middle(1)]
@@ -80,6 +97,7 @@ export async function reportArrayFiles(bench: Bench): Promise<Report> {
     peer: ssh ? { name: 'rsync', version, timeMs: middle(3), fsync: { timeMs: middle(4) } } : null,
     ratio: {
       ...ratio,
+      toRelease: { time: ratioTo(middle(5)).time, sharedTime: ratioTo(middle(6)).sharedTime },
       ...(ssh && { ...ratioTo(middle(3)), toFsync: ratioTo(middle(4)) }),
     },
   }
