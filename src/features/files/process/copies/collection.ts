@@ -93,6 +93,8 @@ export class ResultCollection {
       this.baselines.dropIndex(workspace)
     } else this.recent.add(folderIdOf(workspace), held)
     workspace.apply({ type: 'collected', execution })
+    // Nobody waits for this: after a power cut before it, the next collection finds the manifest.
+    workspace.syncState().catch(() => undefined)
     forgetRefs(workspace, execution)
     return held
   }

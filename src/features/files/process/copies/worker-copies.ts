@@ -39,8 +39,6 @@ export class WorkerCopies {
 
   greet(request: FilesOpRequest<'greet'>): Uint8Array {
     const workspace = this.workspaces.take(request)
-    // The sync overlaps the request for the files, and `fill` awaits it.
-    workspace.syncState().catch(() => undefined)
     const record = this.baselines.indexOf(workspace)
     const greeting = greetForCopy(
       workspace,
@@ -57,8 +55,6 @@ export class WorkerCopies {
     const workspace =
       (this.greetings.has(execution) && this.workspaces.of(execution)) || this.workspaces.take(request)
     try {
-      // After a power cut, the new files must not count as results of the last command.
-      await workspace.syncState()
       const isUpdate = workspace.state.server !== undefined
       if (isUpdate) this.baselines.discardLatestSetup(workspace)
       const record = this.baselines.indexOf(workspace)

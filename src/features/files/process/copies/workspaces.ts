@@ -39,7 +39,6 @@ export class Workspace {
   readonly place: string
   private readonly root: string
   private current: CopyState
-  private synced: Promise<void> | undefined
 
   constructor(root: string, state: CopyState) {
     this.root = root
@@ -86,10 +85,8 @@ export class Workspace {
     if (next !== this.state) this.save(next)
   }
 
-  /** After a failure, only a new version can be synced, because the kernel reports a lost write once. */
   syncState(): Promise<void> {
-    this.synced ??= syncPath(this.stateFile('state'))
-    return this.synced
+    return syncPath(this.stateFile('state'))
   }
 
   /** Creates the folder, or gives it the name that it now has at its user. */
@@ -110,7 +107,6 @@ export class Workspace {
 
   private save(state: CopyState): void {
     writeCopyState(this.stateFile('state'), state)
-    this.synced = undefined
     this.current = state
   }
 }
