@@ -32,8 +32,11 @@ export class RunningCopySync {
   async syncCheckpoints({ folder }: Workspace, before: CopyBaseline, below: string): Promise<void> {
     const nowMs = Date.now()
     const files = findCopyChanges(folder, before, { below }).entries.filter(isFile)
+    // The clock may have been set back.
     this.firstSeenMs = new Map(
-      files.map(versionOf).map((version) => [version, this.firstSeenMs.get(version) ?? nowMs]),
+      files
+        .map(versionOf)
+        .map((version) => [version, Math.min(this.firstSeenMs.get(version) ?? nowMs, nowMs)]),
     )
     const due = files
       .filter(
