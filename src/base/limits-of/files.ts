@@ -156,7 +156,7 @@ export const FILES_LIMITS = {
   /** How long a keeper tries to store a folder on a full or unwritable disk, while the laptop has to stay awake. Then it refuses the task. */
   keeperDiskErrorMsMax: 60_000,
   /** The space that a worker holds back for a full disk: enough to collect about 2,000 folders or 100,000 files. Larger results stay in their copy until space is freed. */
-  diskReserveBytes: 8 * MiB,
+  collectionReserveBytes: 8 * MiB,
   /** How long a stopping worker waits for a submitter to fetch the last checkpoint: about 3 GiB on a gigabit network. After it, another machine begins with the checkpoint before. */
   lastCheckpointMsMax: 30_000,
   /** Files and folders directly in the folder of the checkpoints. Those above the limit are not transferred until others are deleted. */

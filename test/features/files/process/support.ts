@@ -92,11 +92,13 @@ export class Pair {
     return { ...(await this.source.serve(tree)), hosts: ['127.0.0.1'] }
   }
 
-  fill(
+  /** Frees the execution's copy first, as a worker does before it tries again. */
+  async fill(
     from: TransferSource,
     { execution = 'first', report = () => undefined, signal }: Options = {},
   ): Promise<SyncedWorkspace> {
     const request = { workspace: this.id, name: 'project', execution: this.execution(execution), from }
+    await this.target.call('release', { execution: request.execution })
     return this.target.call('fill', request, { report, signal })
   }
 

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { LIMITS, MiB, tryOrUndefined } from '../../../../base/index.ts'
 import { readDiskSpace, statIfExists } from '../disk.ts'
 
-const { diskReserveBytes: BYTES } = LIMITS
+const BYTES = LIMITS.collectionReserveBytes
 
 /** A task also runs without it. @param folder the `files` subfolder of the node's data directory. */
 export function keepDiskReserve(folder: string): void {
