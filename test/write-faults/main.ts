@@ -3,12 +3,21 @@ import { spawnSync } from 'node:child_process'
 import { parseArgs } from 'node:util'
 import { installMutation } from '../../simulations/mutations/install.ts'
 import { present } from '../../src/base/index.ts'
+import { CORPUS } from './corpus.ts'
 import { MUTATIONS } from './mutations.ts'
 
 const print = (line: string) => process.stdout.write(`${line}\n`)
 const text = { type: 'string' } as const
 const { values } = parseArgs({
-  options: { scene: text, way: text, seed: text, every: text, at: text, mutation: text },
+  options: {
+    scene: text,
+    way: text,
+    seed: text,
+    every: text,
+    at: text,
+    mutation: text,
+    corpus: { type: 'boolean' },
+  },
 })
 
 if (values.mutation === 'all') {
@@ -33,14 +42,17 @@ if (mutation) installMutation(mutation)
 const seed = Number(values.seed ?? 1)
 const { search } = await import('./search.ts')
 const counts = { runs: 0, faults: 0, failed: 0 }
-for await (const { scene, world } of search({
+const asked = {
   scenes: values.scene?.split(','),
   ways: values.way?.split(','),
   seed,
   every: Number(values.every ?? 1),
   at: values.at === undefined ? undefined : Number(values.at),
-  ...mutation?.search,
-})) {
+}
+async function* play() {
+  for (const part of values.corpus ? CORPUS : [mutation?.search]) yield* search({ ...asked, ...part })
+}
+for await (const { scene, world } of play()) {
   const { fault: { way = 'once', at = 0 } = {}, struck, violations, lines, calls } = world
   counts.runs += 1
   counts.faults += Number(struck !== undefined)

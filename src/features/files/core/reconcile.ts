@@ -20,7 +20,7 @@ export interface Versions {
   readonly database: 'replaced' | 'kept' | undefined
   isLocalAsBase(): boolean
   relation(): ContentRelation
-  /** Defined if both versions only append lines to the base. `addsLines`: to the result. `dropsLines`: both have the same new ones. */
+  /** Defined if both versions only append lines to the base. `addsLines`: to the result, or reorders them. `dropsLines`: both have the same new ones. */
   merge(): { readonly addsLines: boolean; readonly dropsLines: boolean } | undefined
   isDatabase(): boolean
   /** The local database has rows in its write-ahead log that the command has not seen. */

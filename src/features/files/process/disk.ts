@@ -187,9 +187,10 @@ export function wrapReadErrors<Result>(path: string, read: () => Result): Result
 }
 
 const FULL = ['ENOSPC', 'EDQUOT']
+export const DISK_FAILURES = [...FULL, 'EROFS', 'EIO']
 
 /** Errors of a disk or of its permissions, which may pass. */
-const DISK_ERRORS = [...FULL, 'EROFS', 'EIO', 'EACCES', 'EPERM']
+const DISK_ERRORS = [...DISK_FAILURES, 'EACCES', 'EPERM']
 const READING_CALL = /^(read|scandir|l?stat)/
 
 /** Gives an error of a disk its code, and leaves every other error as it is. */

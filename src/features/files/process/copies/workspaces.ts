@@ -168,7 +168,11 @@ export class Workspaces {
 
   /** Runs `work` after the earlier work on the copy of an execution. */
   inTurn<Result>(execution: string, work: () => Promise<Result>): Promise<Result> {
-    return this.turns.run(this.of(execution)?.place ?? execution, work)
+    const place = this.of(execution)?.place
+    // A record that could not be read may have become readable.
+    return this.turns.run(place ?? execution, () =>
+      place === undefined && this.of(execution) ? this.inTurn(execution, work) : work(),
+    )
   }
 
   /** Gives an execution a copy to fill: the one that it has, that of its server, or the first free one. */

@@ -78,9 +78,10 @@ export class Downloads {
     const { task, earlierAttempt, kind = 'final', poolCopy, bytesMax } = request
     if (bytesMax !== undefined) return this.bringSmall(request, bytesMax, running)
     if (poolCopy !== undefined) return this.store.turns.run(poolCopy, () => this.bringNew(request, running))
-    // An interrupted interim download has older files than the ones that are asked for now.
-    if (DownloadStagingArea.exists(request.folder, `${task}-interim`))
-      await this.finish(request.folder, new DownloadStagingArea(request.folder, `${task}-interim`))
+    // An interrupted download comes first: it has older files, or has made some of the folders.
+    for (const id of [`${task}-interim`, ...(kind === 'interim' ? [task] : [])])
+      if (DownloadStagingArea.exists(request.folder, id))
+        await this.finish(request.folder, new DownloadStagingArea(request.folder, id))
     const name = [task, kind === 'interim' ? kind : earlierAttempt].filter(Boolean).join('-')
     const staging = openStagingFolder(request.folder, name)
     const id = kind === 'interim' ? randomUUID() : hashedName(request.execution)

@@ -1,6 +1,6 @@
 /** Reads the facts about a path of the user's folder that `reconcile` asks for. It changes nothing. */
 
-import { existsSync, lstatSync, readdirSync, realpathSync, type Stats } from 'node:fs'
+import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync, type Stats } from 'node:fs'
 import {
   type ContentRelation,
   type Decision,
@@ -117,13 +117,14 @@ export class HomeFacts {
     let use: ReturnType<HomePolicy['use']> | undefined
     let merged: Buffer | undefined
     const merge: Versions['merge'] = () => {
-      if (!mayMerge || !isFile(entry) || !isFile(base) || !here?.isFile() || here.size <= base.size)
+      if (!mayMerge || !isFile(entry) || !isFile(base) || !here?.isFile() || here.size < base.size)
         return undefined
       const [stagedBytes, isRepeated] = [lstatSync(result).size, history?.source.mayOverlap === true]
       // The user may have copied some of these lines, and an interrupted download may have merged them.
       merged = mergeFiles(local, result, base, isRepeated || writer === 'user' || stagedBytes > entry.size)
       const dropsLines = !isRepeated && (merged?.length ?? 0) < here.size + entry.size - base.size
-      return merged && { addsLines: merged.length > stagedBytes, dropsLines }
+      const reorders = merged?.length === stagedBytes && !merged.equals(readFileSync(result))
+      return merged && { addsLines: merged.length > stagedBytes || reorders, dropsLines }
     }
     const decision = reconcile(
       {

@@ -17,12 +17,12 @@ import {
 } from 'node:fs'
 import { copyFile } from 'node:fs/promises'
 import { basename, dirname } from 'node:path'
-import { MiB } from '../../../../base/index.ts'
+import { LIMITS, MiB } from '../../../../base/index.ts'
 import { type FileEntry, type FileStamps, stampsFromNumbers } from '../../core/index.ts'
 import type { WriteBarrier } from '../barrier.ts'
 import { copyWithHoles } from '../copy-with-holes.ts'
 import { endsInZeros } from '../damage.ts'
-import { listFolderIfExists, statIfExists, systemErrorCode } from '../disk.ts'
+import { DISK_FAILURES, listFolderIfExists, statIfExists, systemErrorCode } from '../disk.ts'
 import { compareFileContents } from '../placing/versions.ts'
 import { hashedName, sha256 } from '../transfer/blocks.ts'
 
@@ -110,7 +110,8 @@ export class ContentStore {
 
   /**
    * @param isUnchanged called after the read, to check that the file still matches `entry`.
-   * @returns the entry of the stored content, or `undefined` if the file cannot be read or cloned, or the disk is full.
+   * @returns the entry of the stored content, or `undefined` if the file is gone, forbidden or cannot be cloned, or a large one does not fit.
+   * @throws if the disk fails for a small file, whose appended lines could not be merged without it.
    */
   async copy(
     entry: FileEntry,
@@ -133,7 +134,9 @@ export class ContentStore {
       this.add(stored, (place) => renameSync(part, place))
       return stored
     } catch (thrown) {
-      if (systemErrorCode(thrown) === '') throw thrown
+      const code = systemErrorCode(thrown)
+      const isNeeded = !onlyClones && entry.size <= LIMITS.mergedTextBytesMax
+      if (code === '' || (isNeeded && DISK_FAILURES.includes(code))) throw thrown
       return undefined
     } finally {
       rmSync(part, { force: true })
