@@ -42,9 +42,11 @@ export class Faults {
     for (; ; await this.round.sleep(POLL_MS))
       for (const machine of Object.values(this.round.machines))
         if (!isAlive(machine.pid))
-          this.restart(machine, 0, async () =>
-            this.round.report(`crash: the node of ${machine.name} has ended by itself`),
-          )
+          this.restart(machine, 0, async () => {
+            if (!machine.wasLockedOut())
+              this.round.report(`crash: the node of ${machine.name} has ended by itself`)
+            else if (machine.name === 'desk') this.shutdownAtMs = performance.now()
+          })
   }
 
   private begin({ kind, machine: name, target, lastsMs }: Fault): boolean {

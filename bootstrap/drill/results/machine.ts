@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { HouseholdMachine, type MachineName } from '../household-machine.ts'
 import { SmallDisk } from './small-disk.ts'
@@ -13,6 +14,7 @@ export class SmallMachine extends HouseholdMachine {
   readonly projects: SmallDisk
   /** A fault has stopped the node, and the next one is not ready yet. */
   isDown = false
+  private judgedLogBytes = 0
 
   constructor(root: string, name: MachineName, compileCache: string) {
     super(join(root, name), name, { NODE_COMPILE_CACHE: compileCache })
@@ -24,5 +26,12 @@ export class SmallMachine extends HouseholdMachine {
     await this.system.create(this.name === 'desk' ? WORKER_DISK : OTHER_DISKS)
     if (this.name === 'laptop') await this.projects.create(OTHER_DISKS)
     await this.prepare(logs)
+  }
+
+  /** Whether the node has stopped since the last call because it may not write its database. It waits only for space. */
+  wasLockedOut(): boolean {
+    const added = readFileSync(`${this.dataDir}.log`).subarray(this.judgedLogBytes)
+    this.judgedLogBytes += added.length
+    return added.includes('"code":"store.no_access"},"message":"the node stops"')
   }
 }
