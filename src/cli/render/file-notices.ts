@@ -97,6 +97,8 @@ const LOST_ATTRIBUTES = {
   pipe: 'named pipes are not downloaded',
 }
 const STAY_CAUSES: Readonly<Record<string, string>> = {
+  foreign:
+    'it is downloaded too, but belongs to another account, so only root can free its space, in `files/deleted` of the data directory; `docker run --user` avoids that',
   too_deep: 'its folders are nested too deeply',
   git_failed: 'git could not read its new commits there, and the next task replaces it',
   outside: 'it lies outside of the folder, and is deleted with the copy',
@@ -198,7 +200,16 @@ function listResultNotices(view: TaskView, folder: Folder, home: DownloadStateVi
     state === 'home' || hasOnlyCheckpoints
       ? []
       : state === 'waiting' && error
-        ? notice('files.download_failed', { node, error: [error.message, hint].filter(Boolean).join('; ') })
+        ? notice('files.download_failed', {
+            node,
+            error: [
+              error.message,
+              hint,
+              small?.files && `the small ones were downloaded: ${formatFirstFew(small.names, small.files)}`,
+            ]
+              .filter(Boolean)
+              .join('; '),
+          })
         : // There is no count if the task only deleted files, or ended between two attempts of `--restart always`.
           notice('files.waiting', {
             node,

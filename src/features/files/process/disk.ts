@@ -140,10 +140,14 @@ export function moveToTrash(path: string): void {
   }
 }
 
-/** @param folder the `files` subfolder of the node's data directory. */
+/** Leaves what belongs to another account. @param folder the `files` subfolder of the node's data directory. */
 export async function emptyTrash(folder: string): Promise<void> {
   await Promise.all(
-    listFolderIfExists(join(folder, TRASH)).map((name) => removeTreeAsync(join(folder, TRASH, name))),
+    listFolderIfExists(join(folder, TRASH)).map((name) =>
+      removeTreeAsync(join(folder, TRASH, name)).catch((thrown: unknown) => {
+        if (systemErrorCode(thrown) !== 'EACCES') throw thrown
+      }),
+    ),
   )
 }
 

@@ -98,10 +98,11 @@ const paths = z.array(z.string())
 const notices = z.array(z.strictObject({ code: z.string(), text: z.string() }))
 const warnings = { warnings: paths.optional(), warningCodes: paths.optional() }
 
-/** A path that a command created, and that stays on the worker instead of being downloaded. With `hard_link` and `mode`, only that property stays. A `recent` checkpoint comes only with the other results. */
+/** A path that a command created, and that stays on the worker instead of being downloaded. With `hard_link` and `mode`, only that property stays. A `recent` checkpoint comes only with the other results. A `foreign` folder is downloaded, but cannot be deleted. */
 export const pathLeftOnWorkerSchema = z.strictObject({
   path: z.string(),
   because: z.enum([
+    'foreign',
     'machine',
     'kept',
     'leads_out',

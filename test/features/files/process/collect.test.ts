@@ -1,4 +1,4 @@
-import {
+import fs, {
   chmodSync,
   existsSync,
   lstatSync,
@@ -9,9 +9,10 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, expect, test } from 'vitest'
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import type { FileStamps } from '../../../../src/features/files/core/index.ts'
 import { collectResults, findCopyChanges } from '../../../../src/features/files/process/copies/changes.ts'
 import { walk } from '../../../../src/features/files/process/walk.ts'
@@ -77,4 +78,23 @@ test('a file that another member deletes during the scan of a shared copy is no 
   writeFileSync(join(folder, 'made'), '')
   const focus = { paths: ['gone', 'made'], namesIn: () => ['gone', 'made'] }
   expect(findCopyChanges(folder, { placed: new Map(), focus }, {}).entries).toMatchObject([{ path: 'made' }])
+})
+
+test('results in a folder of another account are copied, and the folder is named', () => {
+  for (const path of ['out/model.pt', 'out/rows.csv', 'z.txt']) write(path)
+  const { renameSync } = fs
+  const rename = vi.spyOn(fs, 'renameSync').mockImplementation((from, to) => {
+    if (String(from).startsWith(`${folder}/out/`))
+      throw Object.assign(new Error('denied'), { code: 'EACCES' })
+    renameSync(from, to)
+  })
+  syncBuiltinESMExports()
+  onTestFinished(() => {
+    rename.mockRestore()
+    syncBuiltinESMExports()
+  })
+  const { entries, stays } = collectResults(folder, new Map(), into)
+  expect(paths(entries)).toEqual(['out', 'out/model.pt', 'out/rows.csv', 'z.txt'])
+  expect(readFileSync(join(into, 'out/model.pt'), 'utf8')).toBe('out/model.pt')
+  expect(stays).toEqual([{ path: 'out', because: 'foreign' }])
 })

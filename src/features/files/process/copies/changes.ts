@@ -2,6 +2,8 @@
 
 import {
   chmodSync,
+  constants,
+  copyFileSync,
   type Dirent,
   lstatSync,
   mkdirSync,
@@ -33,7 +35,15 @@ import {
   toCopiedMode,
   WAL_SUFFIX,
 } from '../../core/index.ts'
-import { makeLink, makeWritable, statIfExists, staysInsideFolder, unlessMissing } from '../disk.ts'
+import {
+  makeLink,
+  makeWritable,
+  setOwnMtime,
+  statIfExists,
+  staysInsideFolder,
+  systemErrorCode,
+  unlessMissing,
+} from '../disk.ts'
 import { type FolderTimes, readFolderTimes } from '../folder-times.ts'
 import type { PathLeftOnWorker } from '../operations.ts'
 import {
@@ -302,7 +312,18 @@ export function collectResults(
   // Moving the results out changes these times.
   const folderTimes = readFolderTimes(folder, new Set([...folders, ...ancestorFoldersOf(gone)]))
   mkdirSync(into, { recursive: true })
-  for (const entry of changes.entries) take(entry, `${folder}/${entry.path}`, `${into}/${entry.path}`)
+  for (const entry of changes.entries) {
+    const [from, to] = [`${folder}/${entry.path}`, `${into}/${entry.path}`]
+    try {
+      take(entry, from, to)
+    } catch (thrown) {
+      // Nothing can be moved out of a folder that root has made, as with `docker run -v`.
+      if (systemErrorCode(thrown) !== 'EACCES' || entry.kind === 'folder') throw thrown
+      if (entry.kind === 'file') copyAtomically(from, to, `${into}.part`)
+      else if (statIfExists(to) === undefined) throw thrown
+      if (stays[0]?.because !== 'foreign') stays.unshift({ path: parentOf(entry.path), because: 'foreign' })
+    }
+  }
   const isFolder = (path: string): boolean =>
     staysInsideFolder(folder, path) && statIfExists(`${folder}/${path}`)?.isDirectory() === true
   for (const path of (before.folders ?? []).toSorted().reverse())
@@ -328,6 +349,16 @@ function withoutDefaultMode(entry: Exclude<Entry, { kind: 'link' }>, byUmask: nu
   const { mode, ...rest } = entry
   const asked = entry.kind === 'file' && !entry.isExecutable ? 0o666 : 0o7777
   return mode === toCopiedMode(entry.kind, byUmask & asked) ? rest : entry
+}
+
+function copyAtomically(from: string, to: string, part: string): void {
+  try {
+    copyFileSync(from, part, constants.COPYFILE_FICLONE)
+    setOwnMtime(part, lstatSync(from).mtimeMs)
+    renameSync(part, to)
+  } finally {
+    rmSync(part, { force: true })
+  }
 }
 
 function take(entry: Entry, from: string, to: string): void {

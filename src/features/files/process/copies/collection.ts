@@ -86,6 +86,12 @@ export class ResultCollection {
     const held = earlier === undefined || isEmpty(earlier) ? await this.hold(workspace, request) : earlier
     if (keptMs !== LIMITS.resultsKeptMs) this.held.keepUntil(execution, Date.now() + keptMs)
     if (!isEmpty(held)) await this.held.sync(execution, held)
+    // Such a copy could not be filled again.
+    if (held.stays?.some(isForeign)) {
+      this.baselines.dropIndex(workspace)
+      this.workspaces.delete(workspace, { resultsOf: execution })
+      return held
+    }
     if (isInterrupted) {
       await this.baselines.indexOf(workspace).barrier.sync()
       // Breaks the seal: a write of the command may have reached the disk without the new stamps of its file.
@@ -172,6 +178,7 @@ export class ResultCollection {
       ...stays,
       ...listLostProperties(folder, entries),
     ]
+      .sort((one, other) => Number(isForeign(other)) - Number(isForeign(one)))
       .slice(0, LIMITS.placedNamesMax)
       .map((one) => ({ ...one, path: one.path.slice(0, LIMITS.fileNameBytesMax) }))
     return this.held.keep(execution, {
@@ -186,6 +193,8 @@ export class ResultCollection {
     })
   }
 }
+
+const isForeign = ({ because }: PathLeftOnWorker): boolean => because === 'foreign'
 
 const isEmpty = ({ entries, deleted, about }: Results): boolean =>
   entries.length + deleted.length === 0 && about?.topMode === undefined
