@@ -72,7 +72,7 @@ test('logs: each byte goes where the task wrote it; what is missing is told wher
   expect(await cli(['logs', '81'], { control })).toStrictEqual({
     code: 0,
     out: 'step 8\n',
-    err: 'populi: 70 bytes of the output of task 81 are missing here, because they were deleted\nwarning\n',
+    err: 'populi: 70 bytes of the output of task 81 are missing here, because they were deleted or a disk was full\nwarning\n',
   })
   const { out } = await cli(['logs', '--json', '81'], { control })
   expect(

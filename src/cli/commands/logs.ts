@@ -80,7 +80,7 @@ export async function printTaskLogEvent(cli: Cli, of: string, event: LogEvent): 
     case 'missing':
       if (cli.json) return cli.io.stdout.write(`${toJson(event)}\n`)
       return cli.tell(
-        `${event.bytes} bytes of the output of ${of} are missing here, because ${event.keptOn === undefined ? 'they were deleted' : `they are on ${event.keptOn}, which cannot be asked`}`,
+        `${event.bytes} bytes of the output of ${of} are missing here, because ${event.keptOn === undefined ? 'they were deleted or a disk was full' : `they are on ${event.keptOn}, which cannot be asked`}`,
       )
     default:
       return unreachable(event)

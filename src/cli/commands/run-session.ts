@@ -18,6 +18,7 @@ import { ArrayProgress } from '../array-progress.ts'
 import type { Cli } from '../command.ts'
 import { EXIT_FAILED, exitCodeOfSignal, exitCodeOfTask } from '../exit-code.ts'
 import { TransferProgressLine } from '../files-line.ts'
+import { watchForFullDisk } from '../full-disk.ts'
 import type { LocalTerminal } from '../home-terminal.ts'
 import type { TerminationSignal } from '../io.ts'
 import { findMissingInputHint } from '../missing-input-hints.ts'
@@ -100,6 +101,7 @@ export class RunSession {
       this.leave.signal.addEventListener('abort', () => settle('left'), { once: true })
     })
     try {
+      using _watch = watchForFullDisk(this.cli)
       const running = this.cli.client.run(request, (event) => this.report(event), this.leave.signal)
       // On abort, return at once instead of waiting for the remaining output.
       await Promise.race([running, left])

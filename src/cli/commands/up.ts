@@ -5,6 +5,7 @@ import type { ConfigFlags } from '../../node/config/index.ts'
 import type { StatusView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { nodeLogPath } from '../detached-node.ts'
+import { watchForFullDisk } from '../full-disk.ts'
 import { describeRemoteExecution } from '../render/role.ts'
 import { renderFields } from '../render/table.ts'
 import { applyPeerAccessToNode } from '../setup/allow.ts'
@@ -115,6 +116,7 @@ async function upDetached(cli: Cli, words: readonly string[], onReady?: () => Pr
   const release = cli.io.onInterrupt(() => stop.abort())
   const log = nodeLogPath(cli.dataDir)
   try {
+    using _watch = watchForFullDisk(cli)
     await cli.deps.startDetached(['up', '--json', '--data-dir', cli.dataDir, ...words], log, stop.signal)
   } catch (thrown) {
     if (!stop.signal.aborted) throw thrown

@@ -86,7 +86,7 @@ export class TaskInputs {
       ...notice('files.results_missing', {
         reader: 'this task',
         files,
-        advice: 'they are on another machine',
+        advice: 'they have not been downloaded',
       }),
       ...notice('files.old_node', { node: attempt?.nodeId, effect }),
     )
