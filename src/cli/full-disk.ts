@@ -1,6 +1,7 @@
 /** A node waits in silence while its disk is full, because it can record nothing. So a command that waits for it says why. */
-import { statfsSync } from 'node:fs'
+
 import { CodedError, MiB, tryOrUndefined } from '../base/index.ts'
+import { readFreeBytes } from '../os/index.ts'
 import type { Cli } from './command.ts'
 
 const POLL_MS = 3000
@@ -15,9 +16,4 @@ export function watchForFullDisk(cli: Pick<Cli, 'dataDir' | 'tell'>, measure = r
     cli.tell(`${message}; ${hint}`).catch(() => undefined)
   }, POLL_MS)
   return { [Symbol.dispose]: () => clearInterval(timer) }
-}
-
-function readFreeBytes(path: string): number {
-  const { bavail, bsize } = statfsSync(path)
-  return bavail * bsize
 }

@@ -1,9 +1,11 @@
 /** Opens everything that a node has on its disk: identity, stores, events, and the roster of its mesh. */
 
 import { randomBytes } from 'node:crypto'
+import { join } from 'node:path'
 import type { RosterEntry } from '../authority/index.ts'
 import { type Clock, CodedError, type Logger, type NodeId, Random, SystemClock } from '../base/index.ts'
 import type { SettingsContributor } from '../base/values/index.ts'
+import { releaseDiskReserveIfFull } from '../os/index.ts'
 import { type MetaStore, type NodeStores, openStores } from '../store/index.ts'
 import { createLogger } from '../telemetry/index.ts'
 import { AuditRecorder } from './audit/audit.ts'
@@ -60,6 +62,7 @@ export async function openNode(
   const ofNode = { node: identity.nodeId }
   const logger = givenLogger?.child(ofNode) ?? createLogger({ level: config.logLevel, base: ofNode })
   warnAboutUnusedVariables(process.env, logger, features)
+  releaseDiskReserveIfFull(join(dataDir, 'files'))
   const stores = await openStores(storePath(dataDir), {
     create: false,
     onProblem: (error) => logger.warn({ err: error }, 'the output of tasks cannot be kept on disk'),

@@ -9,6 +9,7 @@ export {
   usableCores,
   usableMemoryBytes,
 } from './capacity.ts'
+export { keepDiskReserve, readFreeBytes, releaseDiskReserveIfFull } from './disk-reserve.ts'
 export { makeFolder, makeFolderSync, replaceFileSync, syncPath, syncPathSync, syncTree } from './durable.ts'
 export { ignoresModes, isOpenByConsent } from './file-modes.ts'
 export { CONTAINER_CHANGES_SCRIPT } from './linux/container-changes.ts'
