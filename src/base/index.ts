@@ -62,6 +62,7 @@ export {
   rankOf,
   toWarnings,
 } from './notices.ts'
+export { encodeOutputGapNotice, isOutputGapNotice } from './output-gap.ts'
 export { countStreamedBytes } from './passing-buffers.ts'
 export { findFirstDifference, isPlainData, requireEncodableData } from './plain-data.ts'
 export { BUBBLEWRAP_HINTS, bundleNameOf, PROJECT_TOOLS } from './project-tools.ts'

@@ -116,7 +116,6 @@ export { COPIED_LOG_PREFIX, Submitter } from './submitter/submitter.ts'
 export { PEER_CONNECT_GRACE_MS, type ResultDownloadService } from './submitter/submitter-context.ts'
 export { type TaskIdGenerator, unpredictableTaskIds } from './submitter/task-ids.ts'
 export { findTailOffset, readNextLogPart, readTaskLog } from './submitter/task-log-reader.ts'
-export { encodeOutputGapNotice } from './submitter/task-output.ts'
 export {
   NO_SECRETS,
   type SecretsLookup,

@@ -1,6 +1,6 @@
 import { Writable } from 'node:stream'
 import { expect, test, vi } from 'vitest'
-import { CodedError, type LeaseId, MiB, taskId } from '../../src/base/index.ts'
+import { CodedError, encodeOutputGapNotice, type LeaseId, MiB, taskId } from '../../src/base/index.ts'
 import { createStreamSink, type OutputSink } from '../../src/cli/index.ts'
 import type { RunEvent, TaskView } from '../../src/node/control/index.ts'
 import {
@@ -519,4 +519,10 @@ test('a step before the start is told only with an unusual reason', async () => 
     'populi: task 81 leasing on desk: the tas',
     '',
   ])
+})
+
+test('a gap in redirected output is no success', async () => {
+  const gap = { type: 'output', stream: 'stderr', chunk: encodeOutputGapNotice(70) } as const
+  const { code, err } = await cli(['run', '--', 'seq'], { control: controlOf(gap, result({ node: DESK })) })
+  expect([code, err]).toEqual([6, expect.stringContaining('the output of task 81 is incomplete')])
 })

@@ -123,6 +123,12 @@ export const TASK_ERRORS = {
     2,
     'let the script read the variable POPULI_ARRAY_LINE or its first argument, as in `sh -c \'gzip "$1"\'`',
   ),
+  'task.output_incomplete': entry(
+    'the output of task {taskId} is incomplete, although its command has succeeded',
+    507,
+    6,
+    '`populi status` shows whether a disk is full; with `--files`, a file that the command writes always arrives whole',
+  ),
   'task.array_goes_on': entry(
     'the node has stopped, and the array {taskId} goes on when it is back',
     503,

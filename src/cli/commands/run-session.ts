@@ -6,6 +6,7 @@
 import {
   CodedError,
   fromWarnings,
+  isOutputGapNotice,
   LIMITS,
   notice,
   type TaskId,
@@ -69,6 +70,7 @@ export class RunSession {
   /** The end of the command's error output, which may name what it has missed. */
   private errorTail = ''
   private leftOut: readonly ExcludedPathView[] = []
+  private hasOutputGap = false
   private longRun: NodeJS.Timeout | undefined
   private lastWhy: string | undefined
   private readonly filesLine: TransferProgressLine
@@ -105,6 +107,9 @@ export class RunSession {
       const running = this.cli.client.run(request, (event) => this.report(event), this.leave.signal)
       // On abort, return at once instead of waiting for the remaining output.
       await Promise.race([running, left])
+      // A person sees the gap on a terminal, but the next program of a script does not.
+      if (this.hasOutputGap && this.exitCode === 0 && !this.cli.io.stdout.isTerminal && !this.cli.json)
+        throw new CodedError('task.output_incomplete', { taskId: String(this.result?.taskId) })
       return this.exitCode
     } catch (thrown) {
       if (
@@ -179,6 +184,8 @@ export class RunSession {
   private async report(event: RunEvent): Promise<void> {
     if (event.type === 'state') this.begin(event.taskId)
     if (event.type === 'input') return this.options.input?.read(event.readBytes)
+    if (event.type === 'output' && event.stream === 'stderr')
+      this.hasOutputGap ||= isOutputGapNotice(event.chunk)
     if (event.type === 'result') this.result = event.task
     if (this.cli.json) {
       const shown = event.type === 'output' ? encodeOutputEvent(event) : event

@@ -4,6 +4,7 @@ import {
   type Clock,
   CodedError,
   checkLimit,
+  encodeOutputGapNotice,
   isErrorWithCode,
   LIMITS,
   type NodeId,
@@ -67,7 +68,6 @@ import type { Submission } from '../submitter/submission.ts'
 import { describeSubmitterDependence, waitForTaskStart } from '../submitter/task-dependence.ts'
 import { unpredictableTaskIds } from '../submitter/task-ids.ts'
 import { readTaskLog } from '../submitter/task-log-reader.ts'
-import { encodeOutputGapNotice } from '../submitter/task-output.ts'
 import type { TaskSecretStore } from '../submitter/task-secrets.ts'
 import { NO_SECRETS, storeSecretsAndSubmit } from '../submitter/task-secrets.ts'
 import { buildTaskDetailView, buildTaskView } from '../submitter/task-views.ts'

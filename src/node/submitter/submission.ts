@@ -7,6 +7,7 @@
 
 import {
   CodedError,
+  encodeOutputGapNotice,
   fromWarnings,
   type LeaseId,
   LIMITS,
@@ -59,7 +60,7 @@ import {
 } from './submitter-context.ts'
 import { TaskInput } from './task-input.ts'
 import { TaskLease } from './task-lease.ts'
-import { encodeOutputGapNotice, TaskOutput, type TaskOutputChunk } from './task-output.ts'
+import { TaskOutput, type TaskOutputChunk } from './task-output.ts'
 import { type RunEventListener, TaskReader } from './task-reader.ts'
 import { secretsOfTask } from './task-secrets.ts'
 import { buildTaskView } from './task-views.ts'

@@ -6,10 +6,6 @@
 import { LIMITS } from '../../base/index.ts'
 import type { OutputLog, OutputLogs, OutputPiece } from '../../task/index.ts'
 
-/** Marks a gap in a stream, so that the text before and after it is not mistaken for one line. */
-export const encodeOutputGapNotice = (bytes: number): Uint8Array =>
-  new TextEncoder().encode(`\n[populi: ${bytes} bytes of output are missing here]\n`)
-
 /** Unlogged output is acknowledged after this many bytes or chunks, which is well before the worker has to wait. */
 const ACKNOWLEDGE_EVERY = { bytes: LIMITS.outputWindowBytesMin / 4, chunks: 32 }
 

@@ -1,21 +1,14 @@
 /** Processes one task message (envelope) from a legacy orchestrator: leases the message, runs the task, and sends the result back. */
 
 import { createHash } from 'node:crypto'
-import { CodedError, LIMITS, taskId, toCodedError } from '../../../base/index.ts'
+import { CodedError, encodeOutputGapNotice, LIMITS, taskId, toCodedError } from '../../../base/index.ts'
 import {
   REMOTE_TASK_RESULT_TYPE,
   type RemoteTaskEnvelope,
   type RemoteTaskResult,
 } from '../../../contract/index.ts'
 import { buildDedupeKey, type ExecLease, type LegacyMesh, type StoredMessage } from '../../../http/index.ts'
-import {
-  encodeOutputGapNotice,
-  readTaskLog,
-  type Scheduler,
-  type Submission,
-  type Submitter,
-  sleep,
-} from '../../../node/index.ts'
+import { readTaskLog, type Scheduler, type Submission, type Submitter, sleep } from '../../../node/index.ts'
 
 /** The delay between retries while the mesh cannot answer. */
 const PAUSE_MS = 500
