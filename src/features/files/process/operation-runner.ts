@@ -166,7 +166,7 @@ export class FilesOperationRunner {
     this.kept = new TaskFileStorage(folder, this.workspaces, held)
     this.keeperCopies = new KeeperCopies(folder, this.store.placed)
     this.checkpoints = new Checkpoints(join(folder, 'checkpoints'))
-    this.downloads = new Downloads(this.store, this.folders, this.checkpoints)
+    this.downloads = new Downloads(this.store, this.folders, this.checkpoints, held)
   }
 
   async execute(

@@ -7,9 +7,10 @@
  *   <execution>/until      marks the results of a cancelled task; only versions up to 0.4 read the time in it
  */
 
-import { writeFileSync } from 'node:fs'
+import { linkSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { LIMITS } from '../../../../base/index.ts'
+import { replaceFileSync } from '../../../../os/index.ts'
 import { type FileEntry, haveSameStamps, isFile } from '../../core/index.ts'
 import { WriteBarrier } from '../barrier.ts'
 import { endsInZeros, renameDamaged } from '../damage.ts'
@@ -20,6 +21,8 @@ import { type StoredFileTree, TreeManifestStore } from '../tree-manifests.ts'
 import { walk, withPrivacy } from '../walk.ts'
 
 const BLOCK_BYTES = 512
+/** The place of results that share their files with the store. They must not go back into a copy, where a command could change them. */
+const LINKED = 'linked'
 
 export class HeldResults extends TreeManifestStore {
   treeFolderOf(execution: string): string {
@@ -71,10 +74,28 @@ export class HeldResults extends TreeManifestStore {
     this.replace(execution, { folder, entries, deleted: [], about, damaged })
   }
 
+  /** Gives this machine's keeper the results as hard links, which take no space. @returns `undefined` if they are not here, or damaged. */
+  linkInto(execution: string, target: string): StoredFileTree | undefined {
+    const tree = this.find(execution)
+    if (tree === undefined || (this.placeOf(execution) !== LINKED && findDamagedResults(tree).size > 0))
+      return undefined
+    replaceFileSync(join(this.folderOf(execution), 'place'), LINKED)
+    for (const entry of tree.entries) {
+      const to = join(target, entry.path)
+      if (entry.kind === 'folder') mkdirSync(to, { recursive: true })
+      if (!isFile(entry)) continue
+      rmSync(to, { force: true })
+      linkSync(join(tree.folder, entry.path), to)
+    }
+    return tree
+  }
+
   /** @throws CodedError `files.forgotten`, `files.damaged` */
   serve(execution: string): ServedTree {
     const tree = this.get(execution)
     const { folder, deleted } = tree
+    // A link changes the stamps of its file.
+    if (this.placeOf(execution) === LINKED) return new ServedTree({ ...tree, tolerates: 'changes' })
     const remains = new Map(Array.from(findDamagedResults(tree), (path) => [path, `${folder}/${path}`]))
     return new ServedTree({
       folder,

@@ -29,6 +29,7 @@ import {
   submittedAtMs,
   withAncestors,
 } from '../../core/index.ts'
+import type { HeldResults } from '../copies/held-results.ts'
 import { statIfExists, systemErrorCode } from '../disk.ts'
 import { OpenFiles } from '../open-files.ts'
 import type { FilesOpRequest, FilesOpResult, ResultDownloadRequest } from '../operations.ts'
@@ -63,10 +64,12 @@ export class Downloads {
   readonly store: FolderSnapshotStore
   private readonly folders: TaskFolders
   private readonly checkpoints: Checkpoints
+  private readonly held: HeldResults
   private readonly edits: ResultBackdater
   private readonly poolCopies: PoolDownloadTracker
 
-  constructor(store: FolderSnapshotStore, folders: TaskFolders, checkpoints: Checkpoints) {
+  constructor(store: FolderSnapshotStore, folders: TaskFolders, checkpoints: Checkpoints, held: HeldResults) {
+    this.held = held
     this.store = store
     this.folders = folders
     this.checkpoints = checkpoints
@@ -92,7 +95,17 @@ export class Downloads {
         ...told.about,
         result: encodeResult(describe({ ...told, entries: told.placed.entries })),
       },
-    }))
+    })).catch(async (thrown: unknown) => {
+      // A keeper that has run the task itself needs no second copy.
+      const mayLink =
+        kind !== 'interim' &&
+        systemErrorCode(thrown) === 'files.no_room_here' &&
+        this.store.isKept(request.folder)
+      const linked = mayLink && this.held.linkInto(request.execution, staging.folder)
+      if (!linked) throw thrown
+      await staging.sync(linked.entries.filter(isFile))
+      return linked
+    })
     const described = came.about?.result
     return this.accept(request, described ? decodeResult(described) : describe(came), staging, came)
   }
