@@ -5,6 +5,7 @@ import { describeExpulsion, isExpulsion } from './describe-expulsions.ts'
 import { describeMail, isMail } from './describe-mail.ts'
 import { describeWork, isWork } from './describe-work.ts'
 import type { ExpulsionFact } from './expulsion-facts.ts'
+import { describeGpuCensus } from './gpu-facts.ts'
 import { describeHandOver, type HandOverFact, isHandOver } from './hand-over-facts.ts'
 import type { MailFact } from './mail-facts.ts'
 import type {
@@ -98,6 +99,7 @@ function describeConsensus(observation: Exclude<Observation, { type: MachineType
       return `answers a client for entry ${observation.index}`
     default:
       if (observation.type === 'schedule-changed') return describeSchedule(observation)
+      if (observation.type === 'gpu-census') return describeGpuCensus(observation)
       if (isHandOver(observation)) return describeHandOver(observation)
       if (isMail(observation)) return describeMail(observation)
       if (isExpulsion(observation)) return describeExpulsion(observation)
@@ -106,7 +108,12 @@ function describeConsensus(observation: Exclude<Observation, { type: MachineType
 }
 
 type WorkType =
-  WorkFact['type'] | MailFact['type'] | ExpulsionFact['type'] | HandOverFact['type'] | 'schedule-changed'
+  | WorkFact['type']
+  | MailFact['type']
+  | ExpulsionFact['type']
+  | HandOverFact['type']
+  | 'schedule-changed'
+  | 'gpu-census'
 function describeLeases(
   observation: Exclude<Observation, { type: MachineType | ConsensusType | WorkType }>,
 ): string {

@@ -22,6 +22,7 @@
 import type { LeaseId, LogIndex, PeerId, ScopeKey, Term } from '../src/base/index.ts'
 import type { Entry, RaftStatus } from '../src/raft/index.ts'
 import type { ExpulsionFact } from './expulsion-facts.ts'
+import type { GpuCensus } from './gpu-facts.ts'
 import type { HandOverFact } from './hand-over-facts.ts'
 import type { MailFact } from './mail-facts.ts'
 import type { ScheduleFact } from './schedule-facts.ts'
@@ -365,6 +366,7 @@ export type ObservedFact =
   | MailFact
   | ExpulsionFact
   | ScheduleFact
+  | GpuCensus
   | HandOverFact
   | Phase
   | Fault

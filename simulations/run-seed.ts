@@ -66,6 +66,7 @@ export async function runSeed({
       // The operations of a copied machine are not observed.
       historiesComplete: plan.journalsGoBack !== true,
       journalsGoBack: plan.journalsGoBack === true,
+      hasArrays: plan.gpus !== undefined,
       grantWithinMs: plan.grantWithinMs,
     },
   )

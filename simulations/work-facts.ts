@@ -19,6 +19,7 @@ export const leaseOrNone = ({ leaseId, serial }: AttemptName = {}): LeaseOrNone 
 /** An execution for the key has begun on the node. */
 interface ExecutionStarted {
   readonly type: 'execution-started'
+  readonly gpus?: readonly string[]
   readonly node: PeerId
   /** Unique in the run. */
   readonly execution: string

@@ -21,6 +21,7 @@ import { ElectionSafety } from './election-safety.ts'
 import { ExpelledLeases } from './expelled-leases.ts'
 import { ExpelledSilent } from './expelled-silent.ts'
 import { Fencing } from './fencing.ts'
+import { GpuGivenOnce, GpuNotIdle, GpuPriority, GpuTasksStart, NothingReserved } from './gpu-queue.ts'
 import { HandedOnce } from './handed-once.ts'
 import { JournalFirst } from './journal-first.ts'
 import { KeptMail } from './kept-mail.ts'
@@ -59,6 +60,8 @@ export interface SuiteOptions {
   readonly historiesComplete: boolean
   /** Whether submitters are restored from older copies. They then forget results, output and promises to their users. */
   readonly journalsGoBack?: boolean
+  /** Arrays and groups mix the output of their members, which `OutputKept` cannot follow. */
+  readonly hasArrays?: boolean
   /** Time from the heal to the first grant: several election timeouts and the longest TTL of the workload. */
   readonly grantWithinMs: number
 }
@@ -93,7 +96,7 @@ export class CheckerSuite implements Observer {
             new TrueResult(sink),
             new JournalFirst(sink),
             new ToldTasks(sink),
-            new OutputKept(sink),
+            ...(options.hasArrays ? [] : [new OutputKept(sink)]),
             new WorkGoesOn(sink),
             new OutlivesNode(sink),
           ]
@@ -102,6 +105,11 @@ export class CheckerSuite implements Observer {
       new Reconnects(sink),
       new KeptMail(sink),
       new DueTimes(sink),
+      new GpuGivenOnce(sink),
+      new GpuNotIdle(sink),
+      new GpuPriority(sink),
+      new GpuTasksStart(sink),
+      new NothingReserved(sink),
       new HandedOnce(sink),
       new ExpelledSilent(sink),
       new ExpelledLeases(sink, leases, takeovers),

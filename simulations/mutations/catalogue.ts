@@ -6,6 +6,7 @@
 import { BINDING_MUTATIONS } from './binding-mutations.ts'
 import { CONSENSUS_MUTATIONS } from './consensus-mutations.ts'
 import { EXPULSION_MUTATIONS } from './expulsion-mutations.ts'
+import { GPU_MUTATIONS } from './gpu-mutations.ts'
 import { HAND_OVER_MUTATIONS } from './hand-over-mutations.ts'
 import { LEASE_MUTATIONS } from './lease-mutations.ts'
 import { LEGACY_MUTATIONS } from './legacy-mutations.ts'
@@ -25,6 +26,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...LEGACY_MUTATIONS,
   ...MEMBERSHIP_MUTATIONS,
   ...RESTART_MUTATIONS,
+  ...GPU_MUTATIONS,
   ...SCHEDULE_MUTATIONS,
   ...STORAGE_MUTATIONS,
   ...TASK_MUTATIONS,

@@ -7,6 +7,7 @@ import { coincidences } from './coincidences.ts'
 import { disks } from './disks.ts'
 import { expulsions } from './expulsions.ts'
 import { failovers } from './failovers.ts'
+import { gpus } from './gpus.ts'
 import { households, lateBindings, olderJournals } from './households.ts'
 import { keepers } from './keepers.ts'
 import { laptop } from './laptop.ts'
@@ -18,6 +19,7 @@ import { partitions } from './partitions.ts'
 import { restarts } from './restarts.ts'
 import type { Scenario } from './scenario.ts'
 import { schedules } from './schedules.ts'
+import { steps } from './steps.ts'
 import { tasks } from './tasks.ts'
 import { wrongClock } from './wrong-clock.ts'
 
@@ -44,6 +46,8 @@ export const SCENARIOS: readonly Scenario[] = [
   wrongClock,
   oneWay,
   restarts,
+  gpus,
+  steps,
 ]
 
 export const isScenario = (name: string): boolean => SCENARIOS.some((scenario) => scenario.name === name)

@@ -46,6 +46,7 @@ export function configFor(preset: NodeConfig['preset']): NodeConfig {
     hasGroups: false,
     gatesOpen: false,
     isScored: true,
+    gpuChoice: 'fastest',
     nvmlLibrary: undefined,
     gpuSystemRoot: '/',
     gpuIntegrated: undefined,

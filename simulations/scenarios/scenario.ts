@@ -2,11 +2,13 @@
  * A scenario has a name, a summary and a function that turns a seed into a plan. The plan is data, and determines the
  * run completely.
  */
+
 import type { Random } from '../../src/base/index.ts'
 import type { NodeConfig } from '../../src/node/config/index.ts'
 import type { RaftOptions } from '../../src/raft/index.ts'
 import type { OverlapLimits } from '../checkers/bounded-overlap.ts'
 import type { TimedFault } from '../faults/fault.ts'
+import type { GpuWorkload } from '../workload/gpu-client.ts'
 import type { LeaseWorkload } from '../workload/lease-client.ts'
 import type { LegacyWorkload } from '../workload/legacy-request.ts'
 import type { TaskWorkload } from '../workload/task-kinds.ts'
@@ -41,6 +43,7 @@ export interface Plan {
   /** Only the first machine asks for leases and submits tasks. */
   readonly hasOneUser?: boolean
   readonly legacy: LegacyWorkload | undefined
+  readonly gpus?: GpuWorkload
   /** The number of schedules. */
   readonly schedules?: number
   /** The last machine hands a task to another one this often, on average. */

@@ -7,10 +7,12 @@ import type { Plan } from '../scenarios/scenario.ts'
 import { inviteFor, rosterEntryOf } from '../world/foundation.ts'
 import type { Machine } from '../world/machine.ts'
 import type { World } from '../world/world.ts'
+import { GpuClient } from './gpu-client.ts'
 import { HandOverClient } from './hand-over-client.ts'
 import { LeaseClient } from './lease-client.ts'
 import { LegacyClient } from './legacy-client.ts'
 import { ScheduleClient } from './schedule-client.ts'
+import { interruptSteps } from './step-interrupter.ts'
 import { TaskClient } from './task-client.ts'
 
 const INVITE_DEADLINE_MS = 3000
@@ -27,6 +29,7 @@ export class Household {
   private readonly tasks: TaskClient[] = []
   private readonly legacy: LegacyClient[] = []
   private schedules: ScheduleClient | undefined
+  private gpus: GpuClient | undefined
   private handOvers: HandOverClient | undefined
   /** Number of clients that were asked to probe and have no lease yet. */
   private probing = 0
@@ -49,6 +52,10 @@ export class Household {
     if (plan.handOverEveryMs !== undefined)
       this.handOvers = new HandOverClient(world, plan.handOverEveryMs, random.fork())
     this.handOvers?.start()
+    this.gpus = plan.gpus && new GpuClient(world, plan.gpus)
+    this.gpus?.start()
+    if (plan.gpus?.interruptions)
+      interruptSteps(world, plan.gpus.interruptions, plan.safetyMs, (...order) => this.quarantine(...order))
     for (const machine of world.machines) this.movesIn(machine)
     const { legacy: workload, config } = plan
     for (let at = 1; workload !== undefined && at <= workload.clients; at++) {
@@ -73,7 +80,7 @@ export class Household {
 
   /** Number of accepted tasks. Each due time of a schedule counts as one. */
   get lives(): number {
-    const others = (this.schedules?.dueTimes ?? 0) + (this.handOvers?.lives ?? 0)
+    const others = (this.schedules?.dueTimes ?? 0) + (this.handOvers?.lives ?? 0) + (this.gpus?.lives ?? 0)
     return this.tasks.reduce((sum, client) => sum + client.lives, others)
   }
 
@@ -88,6 +95,7 @@ export class Household {
       this.legacy.every((client) => client.isAtRest) &&
       this.schedules?.isAtRest !== false &&
       this.handOvers?.isAtRest !== false &&
+      this.gpus?.isAtRest !== false &&
       this.agree
     )
   }

@@ -37,12 +37,20 @@ import type { MemoryDisk } from './memory-disk.ts'
 import type { Network } from './network.ts'
 import { SavedRoster } from './saved-roster.ts'
 import type { Damage, VirtualDisk } from './virtual-disk.ts'
+import { VirtualGpus } from './virtual-gpus.ts'
 import type { VirtualGuardian } from './virtual-guardian.ts'
 import type { VirtualProcess } from './virtual-process.ts'
+import { type StepListener, VirtualSteps } from './virtual-steps.ts'
 import { VirtualSurvivors } from './virtual-survivors.ts'
 
 /** No machine of a simulation forges records, so signatures are not needed. */
 const RECORD_SIGNER = { sign: () => new Uint8Array(64), verify: () => true }
+
+const LAN_LINK = {
+  path: 'lan',
+  remoteAddress: '192.0.2.2',
+  local: { address: '192.0.2.1', interfaceName: 'eth0' },
+} as const
 
 /** Number of remembered messages about tasks from each peer, which the fault `echo` may repeat. */
 export const ECHOES_MAX = 32
@@ -107,6 +115,11 @@ export class Machine implements Endpoint {
   private readonly echoes = new Map<PeerId, Uint8Array[]>()
   /** Records that replace those in the submitter's journal at the next start. */
   olderTasks: readonly JournalWrite[] = []
+  readonly gpus = new VirtualGpus()
+  /** If set, the node takes folders and images. */
+  onStep: StepListener | undefined
+  steps: VirtualSteps | undefined
+  guests: readonly PeerId[] = []
   /** Whether it takes the tasks that others hand over. */
   isKeeper = true
   /** The node never starts again, even if a start was pending. */
@@ -345,7 +358,9 @@ export class Machine implements Endpoint {
     tap.began(life.number, savedLog, savedState)
     const stores = { ...tap.stores(opened), ...taskTap.stores(opened) }
     const registry = this.roster.open(this.peer, () => network.cameUp(this.peer))
+    this.steps = this.onStep && new VirtualSteps(process, this.onStep)
     const init: MeshNodeInit = {
+      ...this.steps?.parts,
       hooks: new HookSet(),
       identity: identityOf(this.name),
       config,
@@ -354,6 +369,7 @@ export class Machine implements Endpoint {
       savedState,
       transport,
       executor: guardian.executorFor(process),
+      devices: this.gpus,
       ...this.survivors?.connect(life),
       clock: process,
       scheduler: process,
@@ -378,12 +394,27 @@ export class Machine implements Endpoint {
         voter_policy: config.voterPolicy,
         witness: config.witness,
         ...(config.deviceClass === 'laptop' && { laptop: true }),
+        ...this.gpus.fields(),
+        ...(this.steps && { container_engine: 'podman' }),
         features: [...LOG_FEATURES.known],
       }),
       keepRootKey: () => Promise.resolve(),
       fatal: (error) => this.gaveUp(life, error),
     }
     const node = new MeshNode(init)
+    this.gpus.reset()
+    if (this.gpus.devices.length > 0) transport.link = LAN_LINK
+    this.gpus.onChanged = () => node.gpusChanged()
+    node.hooks.add({
+      ...(this.steps && { taskFiles: this.steps.taskFiles }),
+      guests: {
+        list: () => this.guests,
+        refusal: () => undefined,
+        confine: (_, spec) => spec,
+        mayBeGuest: async () => false,
+        findLoopback: async () => undefined,
+      },
+    })
     const schedules = createSchedules({ ...init, node })
     node.hooks.add(schedules)
     life.schedules = schedules.service

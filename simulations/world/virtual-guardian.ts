@@ -61,6 +61,7 @@ interface Guarded {
   deadline: ExecutionDeadline
   cause: ExecutionEnd['cause'] | undefined
   isKilled: boolean
+  readonly gpus: readonly string[] | undefined
   /** The reason of the order that has ended it. */
   reason: string | undefined
   /** The latest `termAt` that it has ever had. */
@@ -147,6 +148,7 @@ export class VirtualGuardian {
         env['POPULI_FENCING_TOKEN'] ?? (serial === undefined ? 0 : `-${serial}`),
       ) as LeaseOrNone,
       mark: markOf(`${this.init.node}/${spec.executionId}`),
+      gpus: env['GPU_UUIDS']?.split(','),
       obeys: temper === 'obeys',
       exitCode: Number(exitCode),
       printedLines: 0,
@@ -184,7 +186,7 @@ export class VirtualGuardian {
   /** Lets the command print and end by itself, unless it is ended earlier. */
   private perform(
     guarded: Guarded,
-    { argv }: ExecutionSpec,
+    { argv, env }: ExecutionSpec,
     node: VirtualProcess,
     onOutput: OutputReader,
   ): void {
@@ -196,7 +198,7 @@ export class VirtualGuardian {
     }
     if (lines === undefined) {
       onOutput('stdout', printed(guarded.mark, 0, 1)).catch(() => this.order(guarded))
-      process.after(Number(ms), exit)
+      process.after(Number(ms) * Number(env['SLOWDOWN'] ?? 1), exit)
       return
     }
     const linesPerPiece = Math.max(1, Math.ceil(Number(lines) / PIECES_MAX))
@@ -293,7 +295,14 @@ export class VirtualGuardian {
     guarded.counted = ++this.segments
     const { node, observe } = this.init
     const execution = `${node}/${guarded.id}#${guarded.counted}`
-    observe({ type: 'execution-started', node, execution, key: guarded.key, leaseId: guarded.leaseId })
+    observe({
+      type: 'execution-started',
+      ...(guarded.gpus && { gpus: guarded.gpus }),
+      node,
+      execution,
+      key: guarded.key,
+      leaseId: guarded.leaseId,
+    })
   }
 
   private discount(guarded: Guarded): void {

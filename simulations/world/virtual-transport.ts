@@ -45,9 +45,11 @@ export class VirtualTransport implements Transport {
     return this.neighbours.has(peer)
   }
 
-  linkOf(): undefined {
-    // Simulated paths have no addresses.
-    return undefined
+  /** Simulated paths have no addresses. Groups need one. */
+  link: ReturnType<Transport['linkOf']>
+
+  linkOf(): ReturnType<Transport['linkOf']> {
+    return this.link
   }
 
   connectedPeers(): readonly PeerId[] {

@@ -36,3 +36,7 @@ export function findInsufficientResource(
 /** Whether the reason means that the worker has enough cores and memory in total, but they are currently reserved. */
 export const isReservationShortage = (reason: string | undefined): reason is 'cores_taken' | 'memory_taken' =>
   reason === 'cores_taken' || reason === 'memory_taken'
+
+/** Whether other tasks have the worker's GPUs, cores or memory, or get them next. */
+export const isTakenByTasks = (reason: string): boolean =>
+  isReservationShortage(reason) || reason === 'gpu_leased' || reason === 'reserved_for_earlier'

@@ -85,7 +85,7 @@ export const NOTICES = {
     'container.setup_order':
       "the setup runs without the image's entry point; if that activates an environment, as for conda, put `{command}` before each command of the setup",
     'queue.several':
-      '{keepers} each have a queue, and take GPUs regardless of the priorities in the other; `populi queue ID --hold` keeps a task back',
+      '{keepers} each have a queue, and a node before version 0.6 takes or gives GPUs regardless of the priorities in the other; `populi queue ID --hold` keeps a task back',
     'schedule.percent':
       'cron turns \\% into %, and a schedule does not; if this line is from a crontab, write a plain %',
     'schedule.doubt': '{cause}',

@@ -171,6 +171,18 @@ export const REASONS = {
     'the node has closed the command, because it no longer lends itself, or because the task around the command has ended',
     '`populi task ID` says which of the two it was',
   ),
+  preparing: reason(
+    'a worker with free GPUs is fetching the files or the image of the task',
+    '`populi explain ID` shows how far it is',
+  ),
+  setting_up: reason(
+    "a worker runs the project's setup ahead of the task",
+    '`populi explain ID` names the worker',
+  ),
+  preparation_failed: reason(
+    'a worker could not prepare the task, and tries again at its turn',
+    '`populi explain ID` shows the error',
+  ),
   copy_in_use: reason(
     'the task has to wait for the copy of its folder that an editable install or a build folder leads to, because the worker cannot mount its own copy there',
     '`--same-path` names the cause, and `--no-same-path` starts it at once',
@@ -289,6 +301,10 @@ export const REASONS = {
   ),
 
   // Why the GPUs of a node are not free.
+  gpu_model_missing: reason(
+    'the node has too few GPUs of the model or compute capability that the task asks for',
+    'compare `--gpu-model` and `--min-compute` with `populi gpus`',
+  ),
   gpu_leased: reason(
     'the GPUs of the node are leased to other tasks',
     'wait until those tasks have ended, or cancel one of them',
@@ -320,7 +336,7 @@ export const REASONS = {
   ),
   gpu_quarantined: reason('a GPU of the node is in quarantine because of errors', CHECK_EVIDENCE),
   reserved_for_earlier: reason(
-    'the node is reserved for a task that has waited longer',
+    'the free GPUs of the node are held for a task that comes first',
     'wait, or move the task ahead with `populi queue ID --next`',
   ),
 
@@ -338,6 +354,7 @@ export const REASONS = {
     'the node could run the task, but it has fewer idle cores or more tasks than the chosen node',
     NOTHING_TO_DO,
   ),
+  slower_than_chosen: reason('the node could run the task, but another one has a faster GPU', NOTHING_TO_DO),
   larger_than_needed: reason('the node could run the task, but a smaller machine is enough', NOTHING_TO_DO),
   further_away: reason(
     'the node could run the task, but the chosen node has a faster connection',

@@ -21,6 +21,8 @@ const declaredResourcesSchema = z.object({
   gpus: z.number().int().min(0).max(LIMITS.gpuDevicesMax).optional(),
   /** The GPU vendor. If absent, workers assume `nvidia`, as older versions do. The submitter sets `amd` if the mesh has only AMD GPUs. */
   gpu_kind: z.enum(GPU_KIND_CHOICES).optional(),
+  /** Set from `placement.gpuChoice`, and for model servers. Without it, the task gets the fastest GPU that fits. */
+  smallest_gpu: z.boolean().optional(),
   /** Free memory that each GPU of the task must have, in MiB. */
   min_vram_mib: z.number().int().positive().optional(),
   /** Cores that the machine must have, whether or not they are free. */
@@ -73,17 +75,31 @@ export const usesImageDefaults = (resources: Resources | undefined): boolean =>
 /** Stands for the program of a task that has an image but no command, because records and task lists need one. */
 export const imageCommandPlaceholder = (image: string): string => `image:${image}`
 
+/** The values of `--gpu-model` and `--min-compute`. */
+export const readGpuFilters = ({ extra }: Resources): Record<'model' | 'minCompute', string | undefined> => ({
+  model: extra?.['gpu_model']?.toString(),
+  minCompute: extra?.['min_compute']?.toString(),
+})
+
 /** Parses a task's resources. `gpus` defaults to 1 if any other GPU option is set. */
 export const resourcesSchema = declaredResourcesSchema.transform((needed): Resources => {
   const { gpus, gpu_kind, min_vram_mib, min_driver, min_cuda, same_nvlink, share_gpu } = needed
-  const aboutGpus = [gpu_kind, min_vram_mib, min_driver, min_cuda, same_nvlink, share_gpu]
+  const aboutGpus = [
+    gpu_kind,
+    min_vram_mib,
+    min_driver,
+    min_cuda,
+    same_nvlink,
+    share_gpu,
+    ...Object.values(readGpuFilters(needed)),
+  ]
   const asksForOne = gpus === undefined && aboutGpus.some((value) => value !== undefined && value !== false)
   return asksForOne ? { ...needed, gpus: 1 } : needed
 })
 
 /** Whether the task asks for something that only NVIDIA's GPUs have. */
-export const needsNvidia = ({ min_driver, min_cuda, same_nvlink }: Resources): boolean =>
-  min_driver !== undefined || min_cuda !== undefined || same_nvlink === true
+export const needsNvidia = ({ min_driver, min_cuda, same_nvlink, extra }: Resources): boolean =>
+  (min_driver ?? min_cuda ?? extra?.['min_compute']) !== undefined || same_nvlink === true
 
 export function acceptsGpuKind(resources: Resources, kind: GpuKind): boolean {
   const { gpu_kind: wanted = 'nvidia' } = resources

@@ -135,7 +135,7 @@ export function buildRunRequest(
     throw invalidInput(
       '--gpu-kind',
       'amd',
-      'nvidia, because --min-driver, --min-cuda and --same-nvlink are about its GPUs',
+      'nvidia, because --min-driver, --min-cuda, --min-compute and --same-nvlink are about its GPUs',
     )
   return request
 }

@@ -72,6 +72,19 @@ export const STATIC_DEVICE_FACTS = {
   pci: factOf(z.strictObject({ address: gpuTextSchema, id: gpuTextSchema }), pciOf),
   /** Compute capability of CUDA, such as `8.9`. */
   computeCapability: factOf(gpuTextSchema, capabilityOf),
+  cores: factOf(gpuCountSchema, (library, device) =>
+    queryNvmlNumber(library, 'nvmlDeviceGetNumGpuCores', device),
+  ),
+  /** The width of the memory bus. */
+  busBits: factOf(gpuCountSchema, (library, device) =>
+    queryNvmlNumber(library, 'nvmlDeviceGetMemoryBusWidth', device),
+  ),
+  clockMhzMax: factOf(gpuCountSchema, (library, device) =>
+    queryNvmlNumber(library, 'nvmlDeviceGetMaxClockInfo', device, CLOCK.multiprocessors),
+  ),
+  memoryClockMhzMax: factOf(gpuCountSchema, (library, device) =>
+    queryNvmlNumber(library, 'nvmlDeviceGetMaxClockInfo', device, CLOCK.memory),
+  ),
   /** The temperature at which the GPU starts to throttle. */
   slowdownC: factOf(gpuCountSchema, (library, device) => temperatureLimit(library, device, 'slowdown')),
   /** At this temperature the device turns itself off. */

@@ -111,6 +111,8 @@ const gpuSchema = z.looseObject({
   usable_mib: count,
   /** The GPU draws, and its machine has a larger one. */
   screen_card: flag,
+  /** The estimate of `placement/gpu-speed.ts`. */
+  speed: count,
   /** Devices with the same number are connected by NVLink. */
   nvlink_group: count,
   /** CUDA compute capability, such as `9.0`. */
@@ -227,6 +229,8 @@ export const nodeRecordSchema = z
     account: z.string().max(LIMITS.idBytesMax).nullish(),
     /** The disk of the node's data directory is full. */
     disk_full: flag,
+    /** A silent task whose GPUs are idle while others wait. */
+    idle_gpu_task: count,
     /** Why the node cannot enforce resource limits; empty when it can. Missing means that its version does not support limits. */
     limit_obstacles: texts,
     /** The node's container engine: `podman` or `docker`. */
@@ -252,6 +256,8 @@ export const nodeRecordSchema = z
     ),
     /** The cores and memory in use outside any reservation, not counting one core per task. Rounded, so that the record seldom changes. */
     other_use: z.looseObject(amount).nullish(),
+    /** The GPUs that are held back for waiting tasks, by their position in `gpus` and then `amd_gpus`. Missing means that the node has no queue for GPUs. */
+    gpus_held: list(z.int().nonnegative(), LIMITS.gpuDevicesMax),
     on_battery: flag,
     /** Changes whenever the node's shared models change. Missing means that it shares none. */
     models_version: count,

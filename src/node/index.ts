@@ -23,6 +23,7 @@ export {
 export { checkDataDirAccess } from './data-dir/folder-access.ts'
 export { checkStore, isStoreInUse, resetStoreForRejoin } from './data-dir/store-care.ts'
 export { endSurvivingTasks } from './data-dir/surviving-tasks.ts'
+export { GpuAssignmentTable } from './devices/device-ledger.ts'
 export { FOREIGN_USE_COOLDOWN_MS } from './devices/foreign-use.ts'
 export {
   type ClassifiedGpuProcess,
@@ -140,7 +141,8 @@ export {
 export { PACKAGE_URL, VERSION } from './version.ts'
 export { executionIdOf } from './worker/execution-spec.ts'
 export { abbreviatePeerId } from './worker/reservations.ts'
+export { untilAborted } from './worker/steps/step.ts'
 export { Worker } from './worker/worker.ts'
 export type { WorkerAttempt } from './worker/worker-attempt.ts'
-export type { Executor, TaskFiles } from './worker/worker-context.ts'
+export type { Executor, TaskFiles, TaskGpuAllocator } from './worker/worker-context.ts'
 export { renumberRocmDevices } from './worker/worker-context.ts'

@@ -121,8 +121,7 @@ async function bringUp(
   awake.notice()
   lifecycle.onStop(() => node.stop(lifecycle.stopTimeout(), lifecycle.keepsTasks))
   for (const start of hooks.all('start')) await start()
-  // A change of the GPUs is announced at once, and not with the next refresh of the record.
-  gpus.onChanged(() => node.membership.refreshRecord())
+  gpus.onChanged(() => node.gpusChanged())
   composed.containers.images.onProblem = () => node.membership.refreshRecord()
   gpus.onHiddenUse = (execution) => node.worker.warnOfHiddenGpus(execution)
   gpus.onYielded((execution) => node.worker.yieldDevices(execution))

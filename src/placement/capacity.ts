@@ -13,6 +13,7 @@ import {
   reservationOf,
   subtractAmounts,
 } from '../base/index.ts'
+import type { PlacementGpu } from './devices.ts'
 import type { Candidate, Capacity, PlacementTask } from './plan.ts'
 
 /** The cores and memory that are still available for new reservations. */
@@ -23,8 +24,22 @@ const unreserved = ({ total, otherUse, reserved }: Capacity): ResourceAmount =>
 export const idleCores = ({ total, otherUse, reserved, overbooked, plainTasks }: Capacity): number =>
   total.cores - otherUse.cores - reserved.cores - overbooked.cores - plainTasks
 
-const isHeldFor = ({ id }: PlacementTask, { capacity }: Candidate): boolean =>
-  capacity?.heldFor?.includes(id) === true
+const isHeldFor = ({ id, rankOf = id }: PlacementTask, { capacity }: Candidate): boolean =>
+  capacity?.heldFor?.includes(rankOf) === true
+
+/** The GPUs of a node that are not held for other tasks. Those that it has set aside for this one are free, whatever its older record says. */
+export function listGpusFor(
+  { id, rankOf = id }: PlacementTask,
+  { machine, gpuLine }: Candidate,
+): readonly PlacementGpu[] {
+  const { gpus = [] } = machine ?? {}
+  const own = gpuLine?.ready[rankOf]
+  if (own === undefined)
+    return gpuLine?.held.length ? gpus.filter(({ uuid }) => !gpuLine.held.includes(uuid)) : gpus
+  return gpus
+    .filter(({ uuid }) => own.includes(uuid))
+    .map((gpu) => ({ ...gpu, state: 'free', reason: undefined, freeMib: gpu.memoryMib }))
+}
 
 /** Whether the node has reached its task limit. Tasks with and without reserved cores have separate limits. */
 export function isAtTaskLimit(

@@ -3,11 +3,12 @@
  * act on it (which GPU, how much memory, who holds it).
  */
 
-import { formatSize, REASONS, type Reason } from '../base/index.ts'
+import { formatSize, REASONS, type Reason, readGpuFilters } from '../base/index.ts'
 import { describeCapacityShortages } from './capacity.ts'
 import {
   chooseGpusForTask,
   filterAcceptedGpus,
+  isLargeEnough,
   type PlacementGpu,
   readGpuKind,
   readUsableMib,
@@ -43,7 +44,10 @@ function taskConditions(task: PlacementTask, candidate: Candidate): Partial<Reco
   const { gpus = [], driver, cuda, labels = [] } = machine ?? {}
   const { gpus: count = 0, min_vram_mib: vram = 0 } = resources
   const accepted = filterAcceptedGpus(resources, gpus)
-  const largest = Math.max(0, ...accepted.map(readUsableMib))
+  const largest = Math.max(
+    0,
+    ...accepted.map((one) => (one.speed === undefined ? readUsableMib(one) : one.memoryMib)),
+  )
   const reserve = accepted.some(({ memoryMib }) => memoryMib > largest)
     ? ` beside its driver's reserve, so \`--min-vram ${largest}MiB\` is the most`
     : ''
@@ -52,6 +56,11 @@ function taskConditions(task: PlacementTask, candidate: Candidate): Partial<Reco
     ([kind, { length }]) => `${length} of \`--gpu-kind ${kind}\``,
   )
   const wanted = resources.gpu_kind === 'any' ? 'one kind' : `kind ${resources.gpu_kind ?? 'nvidia'}`
+  const { model, minCompute } = readGpuFilters(resources)
+  const filters = [
+    model && `\`--gpu-model ${model}\``,
+    minCompute && `\`--min-compute ${minCompute}\``,
+  ].filter(Boolean)
   const missing = findMissingLabels(labels, resources.labels).map((label) => `\`${label}\``)
   const unnamed = resources.paths?.filter((name) => !machine?.paths?.includes(name)) ?? []
   return {
@@ -69,11 +78,18 @@ function taskConditions(task: PlacementTask, candidate: Candidate): Partial<Reco
     cuda_too_old: `the task needs CUDA ${resources.min_cuda}, but ${node} supports ${cuda ?? 'no known version'}`,
     gpu_missing: `the task needs ${counted(count, 'GPU')}, but ${node} has ${gpus.length}`,
     gpu_kind_missing: `the task needs ${counted(count, 'GPU')} of ${wanted}, but ${node} has ${kinds.join(' and ')}`,
-    gpu_too_small: `the task needs ${counted(count, 'GPU')} with ${size(vram)}, but the largest of ${node} has ${size(largest)}${reserve}`,
+    gpu_model_missing: `the task needs ${counted(count, 'GPU')} with ${filters.join(' and ')}, but ${node} has ${gpus.map(describeModel).join(', ')}`,
+    gpu_too_small: `the task needs ${counted(count, 'GPU')} with ${size(vram)}, but the largest ${filters.length > 0 ? 'such one ' : ''}of ${node} has ${size(largest)}${reserve}`,
     gpu_not_linked: `the task needs ${counted(count, 'GPU')} joined by NVLink, but ${node} has fewer`,
-    reserved_for_earlier: `task ${reservedFor} must run first, because ${node} is reserved for it`,
+    reserved_for_earlier:
+      reservedFor === undefined
+        ? `the task for which ${node} holds its free GPUs must start first`
+        : `task ${reservedFor} must run first, because ${node} is reserved for it`,
   }
 }
+
+const describeModel = ({ name, computeCapability }: PlacementGpu): string =>
+  computeCapability === undefined ? name : `${name} (${computeCapability})`
 
 const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
 
@@ -120,18 +136,21 @@ const generalConditions = (node: string): Partial<Record<Reason, string>> => ({
   gpu_driver_updated: `${node} must be restarted`,
 })
 
-/** Describes which GPUs must be freed for the task to fit, the easiest first. */
+const NAMED_GPUS_MAX = 4
+
+/** Describes which GPUs must be freed for the task to fit, the easiest first. For a task with one GPU, any of them will do. */
 function describeGpusToFree({ resources }: PlacementTask, gpus: readonly PlacementGpu[]): readonly string[] {
   const conditions: string[] = []
-  let devices = filterAcceptedGpus(resources, gpus).filter(
-    (device) => readUsableMib(device) >= (resources.min_vram_mib ?? 0),
-  )
+  let devices = filterAcceptedGpus(resources, gpus).filter((device) => isLargeEnough(device, resources))
   const held = devices
     .filter((device) => chooseGpusForTask({ ...resources, gpus: 1 }, [device]) === undefined)
     .toSorted((one, other) => EFFORT[one.state] - EFFORT[other.state] || other.freeMib - one.freeMib)
+  const describe = (device: PlacementGpu): string => describeGpuToFree(device, resources.min_vram_mib ?? 0)
+  if (resources.gpus === 1 && held.length === devices.length)
+    return [[...new Set(held.slice(0, NAMED_GPUS_MAX).map(describe))].join(', or ')]
   for (const device of held) {
     if (chooseGpusForTask(resources, devices) !== undefined) break
-    conditions.push(describeGpuToFree(device, resources.min_vram_mib ?? 0))
+    conditions.push(describe(device))
     const freed = { ...device, state: 'free', freeMib: readUsableMib(device) } as const
     devices = devices.map((one) => (one === device ? freed : one))
   }

@@ -4,8 +4,17 @@
  * There are two kinds of reasons. A task does not wait if the hardware itself is not sufficient (too few GPUs, too little memory, no NVLink). It
  * waits if the GPUs are only in use. The choice here serves to rank nodes and to calculate the remaining GPUs. The worker itself assigns the GPUs.
  */
-import { acceptsGpuKind, GPU_KINDS, type GpuKind, type Reason, type Resources } from '../base/index.ts'
+import {
+  acceptsGpuKind,
+  GPU_KINDS,
+  type GpuKind,
+  type Reason,
+  type Resources,
+  readGpuFilters,
+} from '../base/index.ts'
+import { guessGpuSpeed } from './gpu-speed.ts'
 import { isTransientReason } from './passing.ts'
+import { isVersionAtLeast } from './version.ts'
 
 /** One GPU. The states are those of the field `gpus` in the node record. */
 export interface PlacementGpu {
@@ -15,6 +24,9 @@ export interface PlacementGpu {
   readonly kind?: GpuKind | undefined
   readonly isSystemMemory?: boolean
   readonly memoryMib: number
+  readonly computeCapability?: string | undefined
+  /** Absent at a node before version 0.6, which gives out its smallest GPU and knows no nominal size. */
+  readonly speed?: number | undefined
   /** `freeMib` of the empty GPU, if its driver keeps a known part for itself. */
   readonly usableMib?: number | undefined
   /** The GPU draws, and its machine has a larger one. */
@@ -40,29 +52,112 @@ export const readGpuKind = ({ kind = 'nvidia' }: Pick<PlacementGpu, 'kind'>): Gp
 
 export const readUsableMib = ({ memoryMib, usableMib = memoryMib }: PlacementGpu): number => usableMib
 
-/** The GPUs of the kinds that the task accepts. */
+/** Cards are sold and listed with a size that is rounded up to this. */
+const NOMINAL_STEP_MIB = 512
+/** A card counts as empty if its driver and a desktop leave this part of it. */
+const EMPTY_PART = 0.85
+
+export const isLargeEnough = (device: PlacementGpu, { min_vram_mib: vram = 0 }: Resources): boolean =>
+  vram <=
+  (device.speed === undefined
+    ? readUsableMib(device)
+    : Math.ceil(device.memoryMib / NOMINAL_STEP_MIB) * NOMINAL_STEP_MIB)
+
+/** A task that asks for all that a card has means an empty card of that size. */
+function hasFreeMemory(device: PlacementGpu, resources: Resources): boolean {
+  const { min_vram_mib: vram = 0 } = resources
+  if (device.freeMib >= vram) return true
+  const meansSize =
+    device.speed !== undefined && vram >= readUsableMib(device) && isLargeEnough(device, resources)
+  return meansSize && device.state !== 'shared' && device.freeMib >= EMPTY_PART * device.memoryMib
+}
+
+/** Whole words and numbers, so that `rtx3090` finds an RTX 3090, and `A10` no A100. */
+const splitWords = (text: string): readonly string[] => text.toLowerCase().match(/[a-z]+|\d+/g) ?? [text]
+
+function isWantedModel({ name, computeCapability }: PlacementGpu, resources: Resources): boolean {
+  const { model, minCompute } = readGpuFilters(resources)
+  const isInName = (word: string): boolean =>
+    ` ${splitWords(name).join(' ')} `.includes(` ${splitWords(word).join(' ')} `)
+  const isNamed = model?.split(',').some((one) => one.trim().split(/\s+/).every(isInName))
+  return isNamed !== false && isVersionAtLeast(computeCapability, minCompute)
+}
+
+/** The GPUs of the kinds and models that the task accepts. */
 export const filterAcceptedGpus = (
   resources: Resources,
   gpus: readonly PlacementGpu[],
-): readonly PlacementGpu[] => gpus.filter((device) => acceptsGpuKind(resources, readGpuKind(device)))
+): readonly PlacementGpu[] =>
+  gpus.filter((device) => acceptsGpuKind(resources, readGpuKind(device)) && isWantedModel(device, resources))
+
+/** The speed of a task on these GPUs: it waits for the slowest one, and takes turns with the tasks that share it. */
+export const estimateTaskSpeed = (devices: readonly PlacementGpu[]): number =>
+  Math.min(...devices.map((one) => (one.speed ?? guessGpuSpeed(one)) / (1 + countSharers(one))))
+
+const countSharers = ({ state, heldBy = '' }: PlacementGpu): number =>
+  state === 'shared' ? heldBy.split(' ').length : 0
+
+export const hasGpuOnProbation = (devices: readonly PlacementGpu[]): boolean =>
+  devices.some(({ state }) => state === 'probation')
+
+/** A CUDA process that uses a MIG instance sees no other device. */
+const listCombinable = (count: number, gpus: readonly PlacementGpu[]): readonly PlacementGpu[] =>
+  count > 1 ? gpus.filter(({ uuid }) => !uuid.startsWith('MIG-')) : gpus
 
 /** Chooses GPUs of one kind for a task; `undefined` when not enough are free. */
 export function chooseGpusForTask(resources: Resources, gpus: readonly PlacementGpu[]): Fit | undefined {
   const { gpus: count = 0 } = resources
-  const usable = filterAcceptedGpus(resources, gpus).filter(
+  const usable = filterAcceptedGpus(resources, listCombinable(count, gpus)).filter(
     (device) => whyNot(device, resources) === undefined,
   )
-  const sets = linkedSets(usable, resources).filter((set) => set.length >= count)
   // Use the smallest sufficient set of GPUs, so that larger sets stay available for larger tasks.
-  const [best] = sets.toSorted((one, other) => one.length - other.length)
-  if (best === undefined) return undefined
-  return { devices: best.toSorted(compareDevices).slice(0, count), left: usable.length - count }
+  const sets = linkedSets(usable, resources)
+    .filter((set) => set.length >= count)
+    .sort((one, other) => one.length - other.length)
+  const devices =
+    resources.smallest_gpu || usable[0]?.speed === undefined
+      ? sets[0]?.toSorted(compareDevices).slice(0, count)
+      : chooseFastest(sets, count)
+  return devices && { devices, left: usable.length - count }
+}
+
+function chooseFastest(
+  sets: readonly (readonly PlacementGpu[])[],
+  count: number,
+): readonly PlacementGpu[] | undefined {
+  const modelOf = ({ name }: PlacementGpu): string => name
+  const isMixed = (devices: readonly PlacementGpu[]): boolean => new Set(devices.map(modelOf)).size > 1
+  const compare = (one: readonly PlacementGpu[], other: readonly PlacementGpu[]): number =>
+    Number(hasGpuOnProbation(one)) - Number(hasGpuOnProbation(other)) ||
+    Number(isMixed(one)) - Number(isMixed(other)) ||
+    estimateTaskSpeed(other) - estimateTaskSpeed(one)
+  return sets
+    .map((set) => set.toSorted((one, other) => compare([one], [other]) || compareDevices(one, other)))
+    .flatMap((set) => [set, ...Map.groupBy(set, modelOf).values()])
+    .flatMap((set) => (set.length < count ? [] : [set.slice(0, count)]))
+    .sort(compare)[0]
+}
+
+/** The GPUs as they will be when a task has some of them. */
+export function withGpusTaken(
+  gpus: readonly PlacementGpu[],
+  taken: readonly PlacementGpu[],
+  taskId: string,
+  { share_gpu, min_vram_mib: vram = 0 }: Resources,
+): readonly PlacementGpu[] {
+  return gpus.map((device) => {
+    if (!taken.some(({ uuid }) => uuid === device.uuid)) return device
+    if (share_gpu !== true) return { ...device, state: 'leased', freeMib: 0 }
+    const heldBy = device.state === 'shared' ? `${device.heldBy} ${taskId}` : taskId
+    return { ...device, state: 'shared', heldBy, freeMib: device.freeMib - vram }
+  })
 }
 
 /** Lists why these GPUs cannot serve the task right now; empty if they can. Cheap checks come first, as this runs for every task and node. */
-export function findGpuBlockers(resources: Resources, gpus: readonly PlacementGpu[]): readonly Reason[] {
+export function findGpuBlockers(resources: Resources, all: readonly PlacementGpu[]): readonly Reason[] {
   const { gpus: count = 0 } = resources
   if (count === 0) return []
+  const gpus = listCombinable(count, all)
   if (gpus.length < count) return ['gpu_missing']
   const each = GPU_KINDS.filter((kind) => acceptsGpuKind(resources, kind))
     .map((kind) => gpus.filter((device) => readGpuKind(device) === kind))
@@ -76,9 +171,11 @@ export function findGpuBlockers(resources: Resources, gpus: readonly PlacementGp
 const distanceOf = (reasons: readonly Reason[]): number =>
   reasons.length === 0 ? 0 : reasons.every(isTransientReason) ? 1 : 2
 
-function objectionsToKind(resources: Resources, gpus: readonly PlacementGpu[]): readonly Reason[] {
-  const { gpus: count = 0, min_vram_mib: vram = 0 } = resources
-  const isLarge = (device: PlacementGpu): boolean => readUsableMib(device) >= vram
+function objectionsToKind(resources: Resources, ofKind: readonly PlacementGpu[]): readonly Reason[] {
+  const { gpus: count = 0 } = resources
+  const gpus = ofKind.filter((device) => isWantedModel(device, resources))
+  if (gpus.length < count) return ['gpu_model_missing']
+  const isLarge = (device: PlacementGpu): boolean => isLargeEnough(device, resources)
   if (countOf(gpus, isLarge) < count) return ['gpu_too_small']
   const isFree = (device: PlacementGpu): boolean => whyNot(device, resources) === undefined
   const isLinked = resources.same_nvlink === true && count > 1
@@ -98,13 +195,13 @@ function countOf(gpus: readonly PlacementGpu[], has: (device: PlacementGpu) => b
 }
 
 /** The reason why a task cannot have this GPU now; `undefined` when it can. */
-function whyNot(device: PlacementGpu, { min_vram_mib: vram = 0, share_gpu }: Resources): Reason | undefined {
+function whyNot(device: PlacementGpu, resources: Resources): Reason | undefined {
   if (device.reason === 'gpu_serving' && device.state !== 'free') return device.reason
   switch (device.state) {
     case 'leased':
       return 'gpu_leased'
     case 'shared':
-      if (share_gpu !== true) return 'gpu_leased'
+      if (resources.share_gpu !== true) return 'gpu_leased'
       break
     case 'foreign':
       return 'gpu_foreign_use'
@@ -115,7 +212,7 @@ function whyNot(device: PlacementGpu, { min_vram_mib: vram = 0, share_gpu }: Res
     case 'free':
     case 'probation':
   }
-  return device.freeMib < vram ? 'gpu_memory_taken' : undefined
+  return hasFreeMemory(device, resources) ? undefined : 'gpu_memory_taken'
 }
 
 /** Splits the GPUs into sets that a task can use together: by NVLink group if the task requires NVLink, otherwise by vendor. */

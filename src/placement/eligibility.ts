@@ -1,5 +1,5 @@
 import { acceptsGpuKind, findLimitBlockers, hasResourceLimits, type Reason } from '../base/index.ts'
-import { findCapacityShortage, isAtTaskLimit } from './capacity.ts'
+import { findCapacityShortage, isAtTaskLimit, listGpusFor } from './capacity.ts'
 import { filterAcceptedGpus, findGpuBlockers } from './devices.ts'
 import { findMissingLabels } from './labels.ts'
 import type { Candidate, MachineCapabilities, PlacementPolicy, PlacementTask } from './plan.ts'
@@ -131,5 +131,8 @@ function objectToMachine(
   if (!isVersionAtLeast(driver, resources.min_driver)) found.push('driver_too_old')
   if (!isVersionAtLeast(cuda, resources.min_cuda)) found.push('cuda_too_old')
   if (reservedFor !== undefined && reservedFor !== id) found.push('reserved_for_earlier')
-  found.push(...findGpuBlockers(resources, gpus))
+  const open = listGpusFor(task, candidate)
+  if (open !== gpus && findGpuBlockers(resources, open).length === 0) return
+  const blockers = findGpuBlockers(resources, gpus)
+  found.push(...(blockers.length === 0 && open !== gpus ? (['reserved_for_earlier'] as const) : blockers))
 }

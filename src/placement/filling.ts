@@ -58,6 +58,8 @@ export function findWorkersToQueueAt(
   const isSmallest = task.isFiller === true && task.resources.memory_mib === undefined
   return candidates.flatMap((one) => {
     const { isCounted = false, isContested, shortage } = one.capacity ?? {}
+    // Its place in the queue for GPUs covers the cores too.
+    if (task.resources.gpus && one.gpuLine) return []
     if (!isCounted || (isSmallest && !isContested && shortage === undefined)) return []
     return findPlacementBlockers(task, one, policy).every(isReservationShortage) ? one.peer : []
   })

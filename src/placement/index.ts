@@ -1,10 +1,18 @@
 /** placement: a pure core that chooses the node for a task, with the reasons for and against every candidate. */
 
 export { describeLargestMachine, withReservation } from './capacity.ts'
-export { chooseGpusForTask, findGpuBlockers, type PlacementGpu, readGpuKind } from './devices.ts'
+export {
+  chooseGpusForTask,
+  findGpuBlockers,
+  type PlacementGpu,
+  readGpuKind,
+  withGpusTaken,
+} from './devices.ts'
 export { explainPlacement } from './explain.ts'
 export { countEligibleCores, findNearestBusyNode, findWorkersToQueueAt } from './filling.ts'
 export { resolveGpuKind } from './gpu-kind.ts'
+export { findGpuLines } from './gpu-line.ts'
+export { computeGpuSpeed, guessGpuSpeed } from './gpu-speed.ts'
 export { canAnswerSoon, type ModelCandidate, type ModelVerdict, rankModelServers } from './model-choice.ts'
 export { chooseGpusToUnload, chooseServerToStop, hasModelOnGpu } from './model-space.ts'
 export { compareModelVariants, type ModelFingerprint, pickReferenceServer } from './model-variants.ts'
@@ -13,6 +21,7 @@ export { choosePlacement, mayRunOn, planPlacement } from './place.ts'
 export type {
   Candidate,
   Capacity,
+  GpuLine,
   MachineCapabilities,
   MachineSleepState,
   PlacementChoice,
@@ -21,6 +30,7 @@ export type {
   PlacementTask,
 } from './plan.ts'
 export { explainBlockingSettings } from './switches.ts'
+export type { PlacementTurn } from './waiting.ts'
 export {
   fairShareWeightOf,
   placeWaitingTasks,

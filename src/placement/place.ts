@@ -22,6 +22,7 @@ import type {
 } from './plan.ts'
 import {
   compareRankedCandidates,
+  isLastResort,
   lacksImage,
   type RankedCandidate,
   scoreCandidate,
@@ -182,11 +183,13 @@ function whyNotChosen(
   policy: PlacementPolicy,
 ): readonly Reason[] {
   if (lacksImage(task, candidate) && !lacksImage(task, chosen)) return ['image_absent']
-  if (candidate.self && task.typedOn === undefined) return ['local_is_last_resort']
+  if (isLastResort(task, candidate)) return ['local_is_last_resort']
   const own = scoreCandidate(task, candidate, policy)
   const best = scoreCandidate(task, chosen, policy)
   if (sumScorePoints(own) === sumScorePoints(best)) return ['equal_to_chosen']
-  return WORSE_SCORE_REASONS.flatMap(([part, reason]) => (own[part] > best[part] ? [reason] : []))
+  return WORSE_SCORE_REASONS.flatMap(([part, reason]) =>
+    (own[part] ?? 0) > (best[part] ?? 0) ? [reason] : [],
+  )
 }
 
 /** The reason to report for a task that can never be placed: the requested node's permanent objection, or else `no_eligible_node`. */

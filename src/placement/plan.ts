@@ -16,6 +16,8 @@ export interface PlacementTask {
   /** The machine on which the user submitted the task. Set only if that machine handed the task over to this node. */
   readonly typedOn?: NodeId | undefined
   readonly id: TaskId
+  /** The group of a rank, whose turn at the worker it takes. */
+  readonly rankOf?: TaskId | undefined
   /** The requested node; `undefined` when any node may run the task. */
   readonly on: NodeId | undefined
   /** The task needs this many machines at once. `on`: the requested ones, in the order of their ranks. */
@@ -42,6 +44,12 @@ export interface PlacementTask {
   readonly rejected?: ReadonlyMap<PeerId, string>
   /** The machines that have the task's image, if the user has built it. */
   readonly imageOn?: readonly string[]
+  /** The machines to which its folder was sent before. */
+  readonly filesOn?: ReadonlySet<PeerId> | undefined
+  /** The machines that have begun to prepare it. */
+  readonly preparedOn?: readonly PeerId[]
+  /** Those of them for which it does not wait if another one is free. */
+  readonly lateOn?: readonly PeerId[]
   readonly hasSecrets?: boolean
   /** Whether a machine with the role worker must be named or trusted. */
   readonly needsTrust?: boolean
@@ -97,6 +105,16 @@ export interface Capacity {
   /** Waiting tasks that have reached the front of the worker's reservation queue. */
   readonly heldFor?: readonly TaskId[] | undefined
   readonly isOnBattery: boolean
+}
+
+/** What is known of a worker's queue for GPUs. */
+export interface GpuLine {
+  /** The uuids of the GPUs that it holds back for waiting tasks. */
+  readonly held: readonly string[]
+  /** This node's tasks that have their turn, with their GPUs. */
+  readonly ready: Readonly<Record<string, readonly string[]>>
+  /** This node's tasks for which it holds some GPUs until more are free. */
+  readonly draining: readonly TaskId[]
 }
 
 /** The state of an offline machine that may be woken. */
@@ -160,7 +178,9 @@ export interface Candidate {
   readonly rttMs: number | undefined
   /** Whether the node's owner wants it used before or after other machines (its setting `remote.lending`). */
   readonly lending: 'first' | 'normal' | 'last'
-  /** The waiting task for which the node is reserved; `undefined` when it is not reserved. */
+  /** Absent for a worker without GPUs, or before version 0.6. */
+  readonly gpuLine?: GpuLine | undefined
+  /** The waiting task for which a node without `gpuLine` is reserved. */
   readonly reservedFor: TaskId | undefined
   /** The node's total, used and reserved cores and memory. `undefined` while its core count is unknown. */
   readonly capacity?: Capacity | undefined
@@ -193,12 +213,14 @@ export interface PlacementPolicy {
 export interface PlacementScore {
   /** Minus one point per idle core. For a GPU task, plus one point per running task instead. */
   readonly load: number
-  /** Points for the kind of connection and its round-trip time. */
+  /** Points for the kind of connection and its round-trip time, and for a transfer that is still to come. */
   readonly link: number
   /** Points for GPUs and GPU memory that would stay unused, so that large machines are kept for large tasks. */
   readonly fit: number
   /** Points for the setting `remote.lending` of the node, and for running on battery. */
   readonly owner: number
+  /** Points for slow GPUs. Absent if the task has none, or wants the smallest. */
+  readonly speed?: number
 }
 
 /** Whether one candidate node may run the task, and why it was or was not chosen. */

@@ -1,7 +1,7 @@
 /**
  * Ranks the eligible nodes.
  *
- * Other nodes are preferred to the submitter, because a task is given to the mesh in order to use it. Among them, the one with the fewest points
+ * Other nodes are preferred to the submitter, because a task is given to the mesh in order to use it; only lent GPUs compete as equals. Among them, the one with the fewest points
  * wins. One point is worth one idle core or one running task, so a person can see what it would take to change the result. The points are a sum of parts, and each
  * part has its reason, so that the mesh can tell why another node was preferred. Comparing the parts one after the other was rejected, because an idle
  * machine behind a VPN would then get no tasks as long as there is a crowded one nearby.
@@ -12,8 +12,14 @@
  */
 
 import type { PeerId, Reason, Resources, TaskId } from '../base/index.ts'
-import { idleCores } from './capacity.ts'
-import { chooseGpusForTask, isWeakGpu, type PlacementGpu } from './devices.ts'
+import { idleCores, listGpusFor } from './capacity.ts'
+import {
+  chooseGpusForTask,
+  estimateTaskSpeed,
+  hasGpuOnProbation,
+  isWeakGpu,
+  type PlacementGpu,
+} from './devices.ts'
 import type { Candidate, PlacementPolicy, PlacementScore, PlacementTask } from './plan.ts'
 
 /** An eligible node with its points. */
@@ -25,6 +31,7 @@ export interface RankedCandidate {
 /** Maps each score component to the reason shown when a node loses on that component, most important first. */
 export const WORSE_SCORE_REASONS: readonly (readonly [part: keyof PlacementScore, reason: Reason])[] = [
   ['owner', 'lent_less_gladly'],
+  ['speed', 'slower_than_chosen'],
   ['fit', 'larger_than_needed'],
   ['link', 'further_away'],
   ['load', 'busier_than_chosen'],
@@ -46,21 +53,58 @@ const SPARE_MEMORY_STEP_MIB = 8 * 1024
 const WEAK_GPU_POINTS = 20
 /** The penalty for a GPU that had errors recently. Large enough that any other GPU is preferred. */
 const PROBATION_POINTS = 100
+/** A GPU gets these points for each halving of `SPEED_MAX`, so one point is 2 % of its speed. */
+const HALF_SPEED_POINTS = 32
+const SPEED_MAX = 2048
+/** Load and unused GPUs only decide between cards of about the same speed. */
+const MINOR_POINTS_MAX = 3
+/** A change of load or latency must not move a task away from its files. */
+const UNPREPARED_POINTS = 4
+/** More than all other points together. */
+const LATE_POINTS = 10_000
+/** More than any difference in speed. */
+const MAJOR_POINTS = 400
+
+const wantsSpeed = ({ gpus = 0, smallest_gpu }: Resources): boolean => gpus > 0 && smallest_gpu !== true
+
+/** Whether this is the user's own machine, which runs a task only if no other one can. */
+export const isLastResort = (
+  { typedOn, resources }: PlacementTask,
+  { self, remoteExecute }: Candidate,
+): boolean => self && typedOn === undefined && !(remoteExecute && wantsSpeed(resources))
 
 export function scoreCandidate(
-  { resources }: PlacementTask,
-  { runningTasks, surface, rttMs = 0, lending, machine, capacity }: Candidate,
+  task: PlacementTask,
+  candidate: Candidate,
   { isScored }: PlacementPolicy,
 ): PlacementScore {
+  const { resources } = task
+  const { runningTasks, surface, rttMs = 0, lending, capacity } = candidate
   if (!isScored) return { load: runningTasks, link: 0, fit: 0, owner: 0 }
+  const transfer = task.lateOn?.includes(candidate.peer)
+    ? LATE_POINTS
+    : task.preparedOn?.includes(candidate.peer) === false
+      ? UNPREPARED_POINTS
+      : 0
+  const link = transfer + LINK_POINTS[surface] + Math.min(Math.floor(rttMs / RTT_STEP_MS), RTT_POINTS_MAX)
+  const battery = capacity?.isOnBattery === true ? BATTERY_POINTS : undefined
+  const fastest = wantsSpeed(resources) && chooseGpusForTask(resources, listGpusFor(task, candidate))
+  if (fastest)
+    return {
+      load: Math.min(runningTasks, MINOR_POINTS_MAX),
+      link: link + (surface === 'cloud' ? MAJOR_POINTS : 0),
+      fit: hasGpuOnProbation(fastest.devices) ? MAJOR_POINTS : Math.min(2 * fastest.left, MINOR_POINTS_MAX),
+      owner: battery ?? (lending === 'first' ? FIRST_AND_IDLE_POINTS : OWNER_POINTS[lending]),
+      speed: Math.round(HALF_SPEED_POINTS * Math.log2(SPEED_MAX / estimateTaskSpeed(fastest.devices))),
+    }
   // Ignore idle cores for a GPU task, so that it goes to the smallest sufficient machine and not the one with the most cores.
   const idle = capacity === undefined || (resources.gpus ?? 0) > 0 ? -runningTasks : idleCores(capacity)
   const owner = lending === 'first' && idle >= 1 ? FIRST_AND_IDLE_POINTS : OWNER_POINTS[lending]
   return {
     load: 0 - Math.floor(idle),
-    link: LINK_POINTS[surface] + Math.min(Math.floor(rttMs / RTT_STEP_MS), RTT_POINTS_MAX),
-    fit: fitOf(resources, machine?.gpus ?? []),
-    owner: capacity?.isOnBattery === true ? BATTERY_POINTS : owner,
+    link,
+    fit: fitOf(resources, listGpusFor(task, candidate)),
+    owner: battery ?? owner,
   }
 }
 
@@ -73,12 +117,12 @@ function fitOf(resources: Resources, gpus: readonly PlacementGpu[]): number {
     SPARE_GPU_POINTS * fit.left +
     Math.floor(spareMib / count / SPARE_MEMORY_STEP_MIB) +
     (fit.devices.some(isWeakGpu) ? WEAK_GPU_POINTS : 0) +
-    (fit.devices.some(({ state }) => state === 'probation') ? PROBATION_POINTS : 0)
+    (hasGpuOnProbation(fit.devices) ? PROBATION_POINTS : 0)
   )
 }
 
-export const sumScorePoints = ({ load, link, fit, owner }: PlacementScore): number =>
-  load + link + fit + owner
+export const sumScorePoints = ({ load, link, fit, owner, speed = 0 }: PlacementScore): number =>
+  load + link + fit + owner + speed
 
 export const lacksImage = ({ imageOn }: PlacementTask, { nodeId }: Candidate): boolean =>
   imageOn?.includes(nodeId) === false
@@ -86,11 +130,13 @@ export const lacksImage = ({ imageOn }: PlacementTask, { nodeId }: Candidate): b
 /** Negative when `a` is preferred. The order is total, so the result is never 0 for two different peers. */
 export function compareRankedCandidates(task: PlacementTask, a: RankedCandidate, b: RankedCandidate): number {
   const [one, other] = [a.candidate, b.candidate]
-  const { id: taskId, typedOn } = task
+  const { id: taskId, typedOn, filesOn } = task
   return (
     Number(lacksImage(task, one)) - Number(lacksImage(task, other)) ||
-    (typedOn === undefined ? Number(one.self) - Number(other.self) : 0) ||
+    Number(isLastResort(task, one)) - Number(isLastResort(task, other)) ||
     a.points - b.points ||
+    Number(filesOn?.has(other.peer) === true) - Number(filesOn?.has(one.peer) === true) ||
+    (typedOn === undefined ? Number(one.self) - Number(other.self) : 0) ||
     spread(taskId, one.peer) - spread(taskId, other.peer) ||
     (one.peer < other.peer ? -1 : 1)
   )

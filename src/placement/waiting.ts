@@ -5,14 +5,13 @@
  * and of several the one whose last turn was longest ago (round robin). So a session with a hundred tasks does not delay a session with one task. Within a
  * session, the oldest task comes first. Deficit round robin was rejected, because its credits depend on past use, which people do not see.
  *
- * A task that fits on no node is skipped, so that no GPU stays idle for it. To keep smaller tasks from overtaking it for ever, the node that is closest to
- * fitting is reserved for it after `LIMITS.passedOverMsMax`. That node then gets no other tasks with GPUs. For cores and memory,
- * the reservation queue at each worker prevents starvation (`node/worker/reservation-line.ts`).
+ * A task that fits on no node is skipped, so that no GPU stays idle for it. The queue at each worker keeps smaller tasks from overtaking it for ever
+ * (`node/worker/reservation-line.ts`). A worker before version 0.6 has none for GPUs, and is reserved for the task after `LIMITS.passedOverMsMax`.
  */
 
 import { LIMITS, type PeerId, type TaskId } from '../base/index.ts'
-import { withReservation } from './capacity.ts'
-import { chooseGpusForTask, type PlacementGpu } from './devices.ts'
+import { listGpusFor, withReservation } from './capacity.ts'
+import { chooseGpusForTask, withGpusTaken } from './devices.ts'
 import { reservesWithoutGpus } from './filling.ts'
 import { choosePlacement } from './place.ts'
 import type { Candidate, PlacementChoice, PlacementPolicy, PlacementTask } from './plan.ts'
@@ -34,7 +33,7 @@ export interface SessionShare {
   readonly lastTurn: number
 }
 
-interface Turn {
+export interface PlacementTurn {
   readonly waiting: TaskAwaitingPlacement
   readonly choice: PlacementChoice
 }
@@ -45,7 +44,7 @@ export function placeWaitingTasks(
   candidates: readonly Candidate[],
   policy: Omit<PlacementPolicy, 'exclude'>,
   shares: ReadonlyMap<string, SessionShare>,
-): { readonly turns: readonly Turn[]; readonly reserved: ReadonlyMap<PeerId, TaskId> } {
+): { readonly turns: readonly PlacementTurn[]; readonly reserved: ReadonlyMap<PeerId, TaskId> } {
   const nodes = [...candidates]
   const currentShares = new Map(shares)
   let turn = Math.max(0, ...Array.from(shares.values(), ({ lastTurn }) => lastTurn))
@@ -53,7 +52,7 @@ export function placeWaitingTasks(
     compareTurns(other, one, currentShares)
   const queue = waiting.toSorted(nextLast)
   const hasSessions = waiting.some(({ session }) => session !== waiting[0]?.session)
-  const turns: Turn[] = []
+  const turns: PlacementTurn[] = []
   const reserved = new Map<PeerId, TaskId>()
   for (let next = queue.pop(); next !== undefined; next = queue.pop()) {
     const { task, session, exclude, waitedMs } = next
@@ -70,7 +69,12 @@ export function placeWaitingTasks(
     }
     for (const [at, node] of nodesOf(choice, nodes)) {
       if (choice.surface !== 'none') nodes[at] = withTaskPlaced(node, task)
-      else if (waitedMs >= LIMITS.passedOverMsMax && !reserved.has(node.peer) && !reservesWithoutGpus(task)) {
+      else if (
+        waitedMs >= LIMITS.passedOverMsMax &&
+        !reserved.has(node.peer) &&
+        !node.gpuLine &&
+        !reservesWithoutGpus(task)
+      ) {
         reserved.set(node.peer, task.id)
         nodes[at] = { ...node, reservedFor: task.id }
       }
@@ -101,16 +105,13 @@ export function withTaskPlaced(node: Candidate, task: PlacementTask): Candidate 
 }
 
 /** Like `withTaskPlaced`, but without reserving the task's cores and memory. */
-export function withTaskGpusTaken(node: Candidate, { resources }: PlacementTask): Candidate {
+export function withTaskGpusTaken(node: Candidate, task: PlacementTask): Candidate {
+  const { id, resources } = task
   const { machine } = node
   const runningTasks = node.runningTasks + 1
   if (machine === undefined) return { ...node, runningTasks }
-  const taken = new Set(chooseGpusForTask(resources, machine.gpus)?.devices)
-  const { share_gpu, min_vram_mib: vram = 0 } = resources
-  const state: PlacementGpu['state'] = share_gpu === true ? 'shared' : 'leased'
-  const gpus = machine.gpus.map((device) =>
-    taken.has(device) ? { ...device, state, freeMib: device.freeMib - vram } : device,
-  )
+  const taken = chooseGpusForTask(resources, listGpusFor(task, node))?.devices ?? []
+  const gpus = withGpusTaken(machine.gpus, taken, id, resources)
   return { ...node, runningTasks, machine: { ...machine, gpus } }
 }
 

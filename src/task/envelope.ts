@@ -4,6 +4,7 @@ import { readAttemptName } from './attempt-name.ts'
 import type { TaskMessageOf, TaskOfferEnvelope } from './messages.ts'
 import type { OfferRecord } from './offer-record.ts'
 import { withSecretValues } from './secrets.ts'
+import { shareSchema } from './share.ts'
 import { sharedTaskMetadataSchema } from './shared-facts.ts'
 import type { TaskTime } from './submitter-events.ts'
 import { workSchema } from './work.ts'
@@ -13,6 +14,7 @@ const payloadSchema = z.object({
   task_description: z.string(),
   resources: resourcesSchema.optional(),
   priority: z.int().min(0).max(LIMITS.taskPriorityMax).optional().catch(undefined),
+  share: shareSchema.optional().catch(undefined),
   detached: z.boolean().optional(),
   shared: sharedTaskMetadataSchema.optional().catch(undefined),
 })
@@ -76,7 +78,10 @@ function payloadOf({
   payload,
   secrets,
   placeholders,
-}: TaskOfferEnvelope): Pick<OfferRecord, 'work' | 'resources' | 'priority' | 'shared' | 'isDetachedAtHome'> {
+}: TaskOfferEnvelope): Pick<
+  OfferRecord,
+  'work' | 'resources' | 'priority' | 'share' | 'shared' | 'isDetachedAtHome'
+> {
   let value: unknown
   try {
     value = JSON.parse(payload)
@@ -86,11 +91,12 @@ function payloadOf({
   // The schemas are applied separately, because parsing with their intersection takes twice as long.
   const [parsed, work] = [payloadSchema.safeParse(value), workSchema.safeParse(value)]
   if (parsed.success && work.success) {
-    const { resources, priority, shared, detached } = parsed.data
+    const { resources, priority, share, shared, detached } = parsed.data
     return {
       work: withSecretValues(work.data, secrets, placeholders),
       resources,
       ...(priority !== undefined && { priority }),
+      ...(share !== undefined && { share }),
       ...(shared && { shared }),
       ...(detached && { isDetachedAtHome: true }),
     }

@@ -13,7 +13,7 @@ export const isTaskOnHold = ({ after = [], retries, restartPause, array, isHeld 
   (retries?.atUnixMs ?? restartPause?.untilUnixMs) !== undefined ||
   array !== undefined
 
-export const readTaskPriority = ({ demand }: TaskRecord): number =>
+export const readTaskPriority = ({ demand }: Pick<TaskRecord, 'demand'>): number =>
   demand.priority ?? LIMITS.taskPriorityDefault
 
 interface Hold {

@@ -41,12 +41,16 @@ export {
 export {
   decodeTaskMessage,
   encodeTaskMessage,
+  executionOutcomeSchema,
   type FilesProgress,
   type ImagePullProgress,
   isTaskEndingCause,
+  NO_FILE_PROGRESS,
   type Outcome,
   type ResultSummary,
   resultSummarySchema,
+  type StepProgress,
+  stepProgressSchema,
   type TaskMessage,
   type TaskOfferEnvelope,
   UNCOLLECTED_RESULTS,
@@ -80,6 +84,7 @@ export {
   isReplacedByNewerTask,
   runsInSessionOrder,
 } from './session-order.ts'
+export { readShare, shareSchema } from './share.ts'
 export type { StopCause } from './stop-causes.ts'
 export { SubmittedTask } from './submitted-task.ts'
 export type {
@@ -154,4 +159,5 @@ export {
   type UploadedFolder,
   uploadedFolderOf,
   type Work,
+  workSchema,
 } from './work.ts'

@@ -151,15 +151,19 @@ const pullSchema = z.object({
 })
 export type ImagePullProgress = z.output<typeof pullSchema>
 
-/** Progress of transferring the task's files or image to the worker. Sent periodically during the transfer. */
-const filesGoing = z.object({
-  type: z.literal('remote_task_files'),
-  ...attempt,
+export const NO_FILE_PROGRESS: FilesProgress = { files: 0, filesTotal: 0, bytes: 0, bytesTotal: 0 }
+
+/** Progress of transferring the task's files or image to the worker. */
+export const stepProgressSchema = z.object({
   ...filesProgress,
   pull: pullSchema.optional(),
   /** Additive: the reason for which the transfer has not begun. */
   waits: z.string().max(LIMITS.idBytesMax).optional(),
 })
+export type StepProgress = z.output<typeof stepProgressSchema>
+
+/** Sent periodically during the transfer. */
+const filesGoing = z.object({ type: z.literal('remote_task_files'), ...attempt, ...stepProgressSchema.shape })
 
 /** Flow control: the submitter has forwarded this many output bytes in total. The worker may send one window beyond that. */
 const outputAck = z.object({ type: z.literal('remote_task_output_ack'), ...attempt, bytes: positive })

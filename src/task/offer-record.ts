@@ -38,9 +38,13 @@ const recordSchema = z.object({
   work: workSchema.optional(),
   /** The resources of this machine that the task needs. */
   resources: resourcesSchema.optional(),
-  /** The task's priority in the queue for cores and memory. */
+  /** The task's priority in the worker's queue. */
   priority: z.number().optional(),
+  /** The share of a task with GPUs (`share.ts`). Absent if its submitter is older than version 0.6, and so does not queue for them. */
+  share: z.string().optional(),
   shared: sharedTaskMetadataSchema.optional(),
+  /** Only in memory: the task still waits, and whatever runs for it has no results. */
+  isPreparation: z.literal(true).optional(),
   state: z.enum(OFFER_STATES),
   stopCause: z.enum(Object.keys(STOP_CAUSE_OUTCOMES) as [StopCause, ...StopCause[]]).optional(),
   outcome: executionOutcomeSchema.optional(),

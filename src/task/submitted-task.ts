@@ -372,7 +372,8 @@ export class SubmittedTask {
     // A detached attempt that was offered as bound is journalled before it starts. So if the worker does not know it, it never started.
     const isUnbegun = isFirst || (!started && !attached && bound === 'named_node')
     if (this.giveUpUnexecuted(isUnbegun)) return
-    if (isUnbegun && isReservationShortage(detail)) return this.waitInLine(detail)
+    if (isUnbegun && (isReservationShortage(detail) || detail === 'reserved_for_earlier'))
+      return this.waitInLine(detail)
     const isHome = this.attempt.isAtHome && !this.isPlacedAnew
     const mayTryAgain = isHome && !attached && mayStartNewAttempt(this.record)
     if (mayTryAgain) return this.place({ detail: `refused by this node: ${detail}` })
@@ -392,11 +393,11 @@ export class SubmittedTask {
     return TRANSIENT_REFUSALS.has(refusal) && waitsForRequestedNode(this.record)
   }
 
-  /** Places the task again after another task took the cores or memory first. This refusal does not count against the attempt limit. */
+  /** Places the task again after another task took the GPUs, cores or memory first. This refusal does not count against the attempt limit. */
   private waitInLine(reason: WorkerResourceShortage['reason']): void {
     const { peer, nodeId } = this.attempt.current
     this.attempt.exemptFromLimit()
-    this.place({ detail: `${nodeId} refused: ${reason}`, short: { peer, reason } })
+    this.place({ detail: `another task came first on ${nodeId}`, short: { peer, reason } })
   }
 
   /** Gives up an attempt that is not running and never will, and releases its lease. @returns true if that ends the task because it was cancelled. */

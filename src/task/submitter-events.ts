@@ -140,10 +140,10 @@ export interface BindingReview {
 
 export type SubmitterEffect = PromptEffect | OrderedEffect
 
-/** A worker has refused a task for lack of free cores or memory. */
+/** A worker has refused a task for lack of free GPUs, cores or memory. */
 export interface WorkerResourceShortage {
   readonly peer: PeerId
-  readonly reason: 'cores_taken' | 'memory_taken'
+  readonly reason: 'cores_taken' | 'memory_taken' | 'reserved_for_earlier'
 }
 
 /** Effects that may begin at once, without waiting for the disk. */

@@ -2,6 +2,7 @@ import type { UnixMs } from '../base/index.ts'
 import { type AttemptName, buildAttemptIdFields, copyAttemptIdFields } from './attempt-name.ts'
 import type { TaskMessage, TaskMessageOf } from './messages.ts'
 import { withoutSecretSources } from './secrets.ts'
+import { readShare } from './share.ts'
 import { buildSharedTaskMetadata } from './shared-facts.ts'
 import { type Attempt, isInInterruptGracePeriod, type TaskRecord } from './task-record.ts'
 import { describeWork } from './work.ts'
@@ -29,6 +30,7 @@ export function buildTaskOfferMessage(
       ...withoutSecretSources(task.work),
       resources: task.demand.resources,
       priority: task.demand.priority,
+      share: task.demand.resources?.gpus ? readShare(task) : undefined,
       session_id: task.demand.session,
       detached: isRemote || task.attached ? undefined : true,
       shared: isShared ? buildSharedTaskMetadata(task, attempt) : undefined,

@@ -22,8 +22,10 @@ const filesSchema = z.object({
   bytes: z.number().int().nonnegative().optional(),
   /** The command's working directory, relative to the folder. Defaults to the folder itself. */
   inside: z.string().min(1).optional(),
-  /** A command that prepares the copy, such as `uv sync`. It runs first whenever `run` or a file in `when` has changed. */
-  setup: z.object({ run: z.string().min(1), when: z.array(z.string()) }).optional(),
+  /** A command that prepares the copy, such as `uv sync`. It runs first whenever `run` or a file in `when` has changed. Without `gpus` it can run ahead. */
+  setup: z
+    .object({ run: z.string().min(1), when: z.array(z.string()), gpus: z.boolean().optional() })
+    .optional(),
   /** The subfolder in which the command saves checkpoints. A later attempt starts with the newest ones there. */
   checkpoint: z.string().min(1).optional(),
   /** A sharing key: commands with the same key run concurrently in a single copy of the folder. */

@@ -29,7 +29,7 @@ test.each([
   ['populi sta', 'status'],
   ['populi _', ''],
   ['A=b populi --profile run help admin q', 'quarantine'],
-  ['populi run --min-c', '--min-cuda'],
+  ['populi run --min-cu', '--min-cuda'],
   ['populi up --peer-po', '--peer-port'],
   ['populi up --lend ', 'true false'],
   ['populi up --lend --deta', '--detach'],

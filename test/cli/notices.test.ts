@@ -118,6 +118,9 @@ it('`queue` says that priorities do not count between two keepers', async () => 
     submitter,
   }))
   control.searchTasks = async () => ({ tasks, next: undefined, unasked: [] }) as never
+  control.nodes = async () => [{ version: '0.6.0' }] as never
+  expect((await cli(['queue'], { control })).err).toBe('')
+  control.nodes = async () => [{ version: '0.5.0' }] as never
   expect((await cli(['queue'], { control })).err).toContain('each have a queue')
 })
 

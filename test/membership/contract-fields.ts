@@ -158,6 +158,8 @@ export const ADDITIVE_FIELDS: readonly string[] = [
   'capacity',
   'reserved',
   'other_use',
+  'gpus_held',
+  'idle_gpu_task',
   'on_battery',
   'record_version',
 ]

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { parseValueOrThrow } from '../../src/base/values/index.ts'
 import { SETTINGS } from '../../src/node/config/index.ts'
-import { expandNamedPaths } from '../../src/node/worker/attempt-execution.ts'
+import { expandNamedPaths } from '../../src/node/worker/command-spec.ts'
 
 const HERE = { photos: '/my $& photos', file: '/other' }
 const read = (given: unknown) => parseValueOrThrow(SETTINGS.paths.kind, 'paths', given)

@@ -107,7 +107,7 @@ describe('of several machines that fit', () => {
     return others.map(({ nodeId, reasons }) => [nodeId, ...reasons])
   }
 
-  test('the smaller one is taken: fewer GPUs, and less memory in them', () => {
+  test('the one with the faster GPU is taken, and of equal ones that with fewer', () => {
     expect(chosen([withGpus('large', [gpu('a'), gpu('b')]), withGpus('small', [gpu('a')])])).toEqual([
       ['large', 'larger_than_needed'],
       ['small', 'populi_remote_lease_hold'],
@@ -115,8 +115,8 @@ describe('of several machines that fit', () => {
     expect(
       chosen([withGpus('large', [gpu('a', { memoryMib: 81_920 })]), withGpus('small', [gpu('a')])]),
     ).toEqual([
-      ['large', 'larger_than_needed'],
-      ['small', 'populi_remote_lease_hold'],
+      ['large', 'populi_remote_lease_hold'],
+      ['small', 'slower_than_chosen'],
     ])
   })
 

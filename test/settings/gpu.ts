@@ -26,6 +26,12 @@ describe.skipIf(compiler === undefined)('1 node with a fake NVIDIA driver', () =
   }
   const scrape = async ({ url }: TestNode) => (await fetch(`${url}/metrics`)).text()
 
+  test('with `placement.gpuChoice`, a task gets the smallest GPU', async () => {
+    const { desk } = await startWithDriver({ 'placement.gpuChoice': 'smallest' })
+    await desk.client.submit({ ...ENDLESS, ...ONE_GPU })
+    await expect.poll(() => listGpus(desk)).toMatchObject([{ state: 'leased' }, { state: 'free' }])
+  })
+
   test('a task leaves its GPU to a game after `gpu.yieldAfterMs`', async () => {
     const game = startProgram()
     const { desk, driver } = await startWithDriver({ 'gpu.yieldAfterMs': 1000 })

@@ -21,6 +21,8 @@ const LAST_SEED_OF = {
   schedules: 3,
   keepers: 4,
   restarts: 20,
+  gpus: 4,
+  steps: 6,
 } as const
 
 const runs = new Map<string, ReturnType<typeof runSeed>>()

@@ -3,7 +3,7 @@ import type { Edit } from '../../simulations/mutations/mutation.ts'
 import type { Search } from './search.ts'
 
 const COLLECTION = 'src/features/files/process/copies/collection.ts'
-const ATTEMPT = 'src/node/worker/attempt-files.ts'
+const ATTEMPT = 'src/node/worker/steps/files-step.ts'
 
 export const MUTATIONS: Record<string, { edits: Edit[]; search: Partial<Search> }> = {
   'failed-collection-means-no-files': {
@@ -35,8 +35,7 @@ export const MUTATIONS: Record<string, { edits: Edit[]; search: Partial<Search> 
       {
         file: ATTEMPT,
         find: '    const mayStillWrite =',
-        replace:
-          'if (!outcome.quiet) return this.report(Promise.resolve(outcome), ended)\nconst mayStillWrite =',
+        replace: 'if (!outcome.quiet) return Promise.resolve(outcome)\nconst mayStillWrite =',
       },
     ],
     search: { scenes: ['shared'], ways: [] },

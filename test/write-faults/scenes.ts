@@ -1,5 +1,8 @@
 /** What the user does while a write fails. */
+
+import { LIMITS } from '../../src/base/index.ts'
 import type { TaskView } from '../../src/node/control/index.ts'
+import { gpu } from '../placement/support.ts'
 import type { Command } from './commands.ts'
 import type { User } from './user.ts'
 
@@ -47,6 +50,25 @@ export const SCENES: Record<string, (user: User) => Promise<void>> = {
   single: (user) => runTwoSteps(user, {}),
 
   keeper: (user) => runTwoSteps(user, { keeper: 'nas' }),
+
+  /** The second task's data is fetched while the first one has the GPU. */
+  async prepared(user) {
+    const { mesh, time } = user.world
+    mesh.get('desk').gpus.devices = [gpu('a')]
+    await time.run(3000)
+    const tasks = []
+    for (const name of ['a', 'b']) {
+      const data = name.repeat(LIMITS.preparedFolderBytesMin)
+      user.edit(name, data)
+      const read = (command: Command) => {
+        user.world.expect(command.read(name) === data, `${name} has other data`)
+        command.runsMs = 3000
+        train(command)
+      }
+      tasks.push(await user.submit(name, read, { demand: { resources: { gpus: 1 } } }))
+    }
+    for (const task of tasks) await complete(user, task)
+  },
 
   async stopped(user) {
     for (const how of ['down', 'cancel']) {

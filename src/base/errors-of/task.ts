@@ -153,6 +153,24 @@ export const TASK_ERRORS = {
     4,
     'use the id or name of a member; `populi tasks --members {taskId}` lists them',
   ),
+  'task.machine_avoided': entry(
+    'the array {taskId} avoids {node}, where {failures} members in a row have failed',
+    409,
+    4,
+    '`populi task {taskId}` names them, and `populi retry --failed {taskId}` repeats them after its end',
+  ),
+  'task.preparation_failed': entry(
+    'the waiting task {taskId} could not be prepared: {reason}',
+    409,
+    4,
+    'it is tried again at its turn, unless `populi cancel {taskId}` ends it',
+  ),
+  'task.gpu_idle': entry(
+    'task {taskId} has neither printed nor used its GPU for {minutes} minutes, while other tasks wait',
+    409,
+    4,
+    '`populi logs {taskId}` shows its last output, and `populi cancel {taskId}` ends it',
+  ),
   'task.not_waiting': entry(
     'task {taskId} is not in the queue any more; its state is {state}',
     409,

@@ -50,6 +50,24 @@ export const BATCH_LIMITS = {
   waitingOffersMax: 512,
   /** Tasks of one submitter that are queued at one worker. Its other waiting tasks enter the queue later. */
   claimsMax: 8,
+  /** The same for tasks with GPUs. Equal tasks get one place more than the worker has GPUs. */
+  gpuClaimsMax: 32,
+  /** Places of its queue for GPUs that a worker lists to a submitter. */
+  listedClaimsMax: 128,
+  /** After this time without output and without load on its GPUs, a task that makes others wait is listed as a problem. */
+  idleGpuTaskMsMax: 15 * 60_000,
+  /** Waiting tasks of one submitter that a worker prepares, one of each folder. */
+  preparedTasksMax: 4,
+  /** Workers that prepare a task before it is known which one gets it. */
+  preparingWorkersMax: 3,
+  /** Preparations under way on one worker. A further task is prepared by its attempt. */
+  workerPreparationsMax: 32,
+  /** A free GPU waits this long for a preparation. Then ready tasks pass. */
+  preparationAwaitedMs: 5000,
+  /** Folders for which a submitter caches the workers that have a copy. */
+  locatedFoldersMax: 4096,
+  /** Shares whose last turn a worker remembers. An older one counts as new. */
+  rememberedSharesMax: 256,
   /** Submitters whose reservations a node's record lists one by one. The others are added up. */
   recordedSubmittersMax: 8,
 } as const

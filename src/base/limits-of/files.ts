@@ -78,6 +78,12 @@ export const FILES_LIMITS = {
   loggedResultsMax: 1_000_000,
   /** The largest text file whose appended lines are merged. Both versions of a larger file are kept. */
   mergedTextBytesMax: 16 * MiB,
+  /** A smaller folder is not uploaded while its task waits. It takes less than two seconds at 20 Mbit/s. */
+  preparedFolderBytesMin: 4 * MiB,
+  /** The files of a waiting task are fetched ahead only if they fit into this share of the worker's free space. */
+  prefetchedDiskShare: 0.5,
+  /** Files that were fetched for a task that has not started there are deleted after this time. */
+  prefetchedKeptMs: 3 * 24 * 3_600_000,
   /** An attempt waits this long for the download of results that it should see. Then it starts, and says what it lacks. */
   resultsAwaitedMsMax: 300_000,
   /** How long an array member waits for large results of its own array. Members seldom read them, and a GPU is idle meanwhile. */

@@ -16,7 +16,9 @@ export function addExplainCommand(cli: Cli, program: Command): void {
       if (id === undefined) return
       await cli.answer(await cli.client.explain(id), (view) => {
         const ahead = view.ahead ?? 0
-        const queue = ahead === 0 ? '' : ` ${ahead} other ${ahead === 1 ? 'task is' : 'tasks are'} before it.`
+        const from = view.aheadFrom ? printableLines(`, including those of ${view.aheadFrom.join(', ')}`) : ''
+        const queue =
+          ahead === 0 ? '' : ` ${ahead} other ${ahead === 1 ? 'task is' : 'tasks are'} before it${from}.`
         const now = printableLines(view.now ?? '')
         const end = now.includes('\n') ? '' : '.'
         return `Task ${id} ${now}${end}${queue}\n${renderExplanation(cli, view)}`

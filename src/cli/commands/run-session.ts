@@ -175,10 +175,10 @@ export class RunSession {
   }
 
   /** Prints one permanent line for an image pull. On a terminal, a progress line follows below it. */
-  private async tellPull({ image, engine, line }: Extract<RunEvent, { type: 'pull' }>): Promise<void> {
+  private async tellPull({ image, engine, line, node }: Extract<RunEvent, { type: 'pull' }>): Promise<void> {
     if (line !== '') return await this.filesLine.replace(line)
     await this.filesLine.clear()
-    await this.tell(`${this.node ?? 'the worker'} is fetching ${image} with ${engine}`, 'cyan')
+    await this.tell(`${node ?? this.node ?? 'the worker'} is fetching ${image} with ${engine}`, 'cyan')
   }
 
   private async report(event: RunEvent): Promise<void> {
@@ -191,7 +191,7 @@ export class RunSession {
       const shown = event.type === 'output' ? encodeOutputEvent(event) : event
       return this.cli.io.stdout.write(`${toJson(shown)}\n`)
     }
-    if (event.type === 'files') return this.filesLine.show(event, this.node)
+    if (event.type === 'files') return this.filesLine.show(event, event.node ?? this.node)
     if (event.type === 'pull') return this.tellPull(event)
     await this.filesLine.clear()
     await (event.type === 'result' ? this.progress.end() : this.progress.clear())
@@ -276,7 +276,8 @@ export class RunSession {
   private async tellState(event: StateEvent): Promise<void> {
     // `tellResult` prints these states together with the result.
     if (event.state === 'completed' || event.state === 'failed' || event.state === 'cancelled') return
-    if (event.reason === 'array_at_work') return
+    // Progress lines stand for these.
+    if (event.reason === 'array_at_work' || event.reason === 'preparing') return
     this.node = event.node
     this.isRunning = event.state === 'running'
     const { reason } = event

@@ -44,6 +44,8 @@ function needText(task: TaskView, request: RunRequest): string | undefined {
     return 'the task waits on this machine for a lease, which needs a majority of the voters; `populi status` shows which are missing'
   if (needsThisNode === 'runs_here')
     return `the task runs on this machine, so it stops while the machine is suspended or off${neverRestarts(request.demand?.resources) ? '' : ', and begins again after a restart'}`
+  if (state === 'queued' && reason === 'preparing')
+    return 'this machine has to stay on until a worker has started the task'
   if (needsThisNode === 'waits_here')
     return waits !== undefined || members !== undefined || reason === 'session_busy'
       ? 'the work waits in the queue of this machine, so nothing starts while it is suspended or off'
@@ -200,13 +202,14 @@ async function describeNeed(cli: Cli, first: TaskView, request: RunRequest): Pro
   const uploads = first.folder !== undefined && first.members === undefined
   const isUnderWay = ({ state, source, needsThisNode, reason = '' }: TaskView): boolean =>
     first.submitter === undefined
-      ? uploads && STARTING.includes(state) && !TURNS.includes(reason)
+      ? uploads &&
+        (STARTING.includes(state) ? !TURNS.includes(reason) : state === 'queued' && reason === 'preparing')
       : source === 'note' && needsThisNode !== undefined
   if (!cli.io.stderr.isTerminal || !isUnderWay(first)) return keeperText(first, request)
   const line = new TransferProgressLine(cli.io)
   let task = first
   while (isUnderWay(task)) {
-    const { pull, node = task.submitter, folder } = task
+    const { pull, folder, node = (pull ?? folder?.moved)?.node ?? task.submitter } = task
     const text = pull ? `${node} is fetching ${pull.image}: ${pull.line}` : keeperText(first, request)
     if (folder?.moved !== undefined && pull === undefined) await line.show(folder.moved, node)
     else if (text !== undefined) await line.replace(text)
@@ -217,8 +220,9 @@ async function describeNeed(cli: Cli, first: TaskView, request: RunRequest): Pro
   if (first.submitter !== undefined && task.submitter === undefined)
     return `${first.submitter} has refused the task, so this machine has to stay on`
   if (first.submitter !== undefined) return keeperText(task, request) ?? `task ${formatTaskEndClause(task)}`
-  const isFree = task.state === 'running' && first.needsThisNode === undefined
+  const needsThisNode = task.state === 'queued' ? 'waits_here' : first.needsThisNode
+  const isFree = task.state === 'running' && needsThisNode === undefined
   return isFree
     ? `${task.node} has everything that task ${first.taskId} needs: this machine may sleep now`
-    : keeperText({ ...task, needsThisNode: first.needsThisNode }, request)
+    : keeperText({ ...task, needsThisNode }, request)
 }

@@ -10,6 +10,8 @@ import { TomlOptionParser } from './option-values.ts'
 export interface ProjectSetup {
   readonly run: string
   readonly when: readonly string[]
+  /** `false`: it sees no GPUs, and can run while its task waits for them. */
+  readonly gpus?: boolean
 }
 
 interface ReadProject {
@@ -24,6 +26,8 @@ type Table = Readonly<Record<string, unknown>>
 
 const SETUP = 'setup'
 const SETUP_WHEN = 'setup-when'
+const SETUP_GPUS = 'setup-gpus'
+const SETUP_KEYS = [SETUP, SETUP_WHEN, SETUP_GPUS]
 
 export class ProjectReader {
   private readonly path: string
@@ -40,7 +44,7 @@ export class ProjectReader {
 
   /** @throws CodedError `project.invalid`, `project.unknown_option`, `project.unreadable`, `input.not_text`, `limit.exceeded` */
   async read(): Promise<ReadProject> {
-    const { [SETUP]: run, [SETUP_WHEN]: when, ...rest } = await this.table()
+    const { [SETUP]: run, [SETUP_WHEN]: when, [SETUP_GPUS]: gpus, ...rest } = await this.table()
     const options: Record<string, unknown> = {}
     const shown = new Map<string, string>()
     for (const [key, given] of Object.entries(rest)) {
@@ -54,7 +58,7 @@ export class ProjectReader {
         key === 'env' ? names.join(', ') : `${key} = ${formatValueForError(JSON.stringify(given))}`,
       )
     }
-    return { options, shown, setup: this.setup(run, when) }
+    return { options, shown, setup: this.setup(run, when, gpus) }
   }
 
   private async table(): Promise<Table> {
@@ -84,8 +88,7 @@ export class ProjectReader {
   /** Masks the value in a line quoted in an error, unless the line sets a known option. An environment variable could hold a secret. */
   private withoutSecret(line: string): string {
     const [, key = ''] = /^([\w-]+)\s*=/.exec(line) ?? []
-    const isOption =
-      key !== 'env' && key !== 'secret' && (this.known.has(key) || key === SETUP || key === SETUP_WHEN)
+    const isOption = key !== 'env' && key !== 'secret' && (this.known.has(key) || SETUP_KEYS.includes(key))
     return isOption || !line.includes('=') ? line : `${line.slice(0, line.indexOf('='))}= …`
   }
 
@@ -95,15 +98,22 @@ export class ProjectReader {
     return key === 'cwd' && !text.startsWith('@') ? resolve(this.root, text) : text
   }
 
-  private setup(run: unknown, when: unknown): ProjectSetup | undefined {
+  private setup(run: unknown, when: unknown, gpus: unknown): ProjectSetup | undefined {
     if (run === undefined) {
-      if (when === undefined) return undefined
-      throw this.invalid(SETUP_WHEN, formatValueForError(when), 'setup as well, such as setup = "uv sync"')
+      if ((when ?? gpus) === undefined) return undefined
+      throw this.invalid(
+        when === undefined ? SETUP_GPUS : SETUP_WHEN,
+        formatValueForError(when ?? gpus),
+        'setup as well, such as setup = "uv sync"',
+      )
     }
     if (typeof run !== 'string' || run.trim() === '')
       throw this.invalid(SETUP, formatValueForError(run), 'a shell command, such as "uv sync"')
+    if (gpus !== undefined && typeof gpus !== 'boolean')
+      throw this.invalid(SETUP_GPUS, formatValueForError(gpus), 'true or false, without quotes')
     return {
       run,
+      ...(gpus === false && { gpus }),
       when: when === undefined ? [] : this.values.texts(SETUP_WHEN, when).map((one) => this.fileInside(one)),
     }
   }
@@ -128,7 +138,7 @@ export class ProjectReader {
   }
 
   private unknown(key: string): CodedError {
-    const known = [...this.known.keys(), SETUP, SETUP_WHEN].sort()
+    const known = [...this.known.keys(), ...SETUP_KEYS].sort()
     const meant = findClosestWord(key, known)
     return new CodedError('project.unknown_option', {
       path: this.path,

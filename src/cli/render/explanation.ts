@@ -36,7 +36,7 @@ const COLUMNS: readonly Column<NodeVerdictView>[] = [
 /** Formats a node's placement score, such as `3 (load 1, link 2)`. The lowest score wins. */
 function pointsText({ score }: NodeVerdictView): string | undefined {
   if (score === undefined) return undefined
-  const parts = Object.entries(score).filter(([, points]) => points !== 0)
+  const parts = Object.entries(score).flatMap(([part, points]) => (points ? [[part, points] as const] : []))
   const sum = parts.reduce((total, [, points]) => total + points, 0)
   return parts.length < 2
     ? `${sum}`

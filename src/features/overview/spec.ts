@@ -49,7 +49,7 @@ const loadShape = {
 
 const waitsSchema = z.lazy(() =>
   z.object({
-    /** How many tasks of the same submitter are ahead of this task in the queue. */
+    /** How many tasks are ahead of this task in the queue. */
     ahead: absent(count),
     /** The machines with the fewest unmet conditions, each with those conditions. */
     places: list(z.object({ node: nodeIdField, conditions: list(text) })),

@@ -63,6 +63,7 @@ export interface NodeConfig {
   readonly hasGroups: boolean
   /** Whether placement scores the candidate nodes. `populi switch` changes it while the node runs. */
   isScored: boolean
+  readonly gpuChoice: 'fastest' | 'smallest'
   /** `undefined`: use the system's NVML library, if the kernel has an NVIDIA driver. */
   readonly nvmlLibrary: string | undefined
   readonly gpuSystemRoot: string
@@ -186,7 +187,7 @@ export function loadConfig(init: {
     remote: readRemoteExecutionConfig(flags, layers, witness),
     ...read('hasPrivateTasks'),
     ...clockOfLeases(flags, layers),
-    ...read('bindsTasks', 'meshEnabled', 'keepsAwake', 'gatesOpen', 'hasGroups', 'isScored'),
+    ...read('bindsTasks', 'meshEnabled', 'keepsAwake', 'gatesOpen', 'hasGroups', 'isScored', 'gpuChoice'),
     ...read(
       'nvmlLibrary',
       'gpuLookEveryMs',

@@ -312,6 +312,14 @@ export const SETTINGS = {
     default: true,
     doc: 'Whether placement also compares the GPUs, the connection and the setting `remote.lending` of suitable nodes. If this is off, it chooses the node with the fewest running tasks.',
   }),
+  gpuChoice: defineSetting<'fastest' | 'smallest'>({
+    key: 'placement.gpuChoice',
+    env: ['POPULI_GPU_CHOICE'],
+    flag: 'gpu-choice',
+    kind: choiceKind(['fastest', 'smallest']),
+    default: 'fastest',
+    doc: 'Which free GPU a task gets that this node places, also as a keeper. With `smallest`, large GPUs and machines stay free for tasks that need them.',
+  }),
   nvmlLibrary: defineSetting<string | undefined>({
     key: 'gpu.nvmlLibrary',
     env: ['POPULI_NVML_LIBRARY'],

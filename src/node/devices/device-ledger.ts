@@ -28,11 +28,8 @@ export class GpuAssignmentTable {
     resources: Resources,
     devices: readonly PlacementGpu[],
   ): Reason | undefined {
-    // A CUDA process that uses a MIG instance sees no other device, so multi-GPU tasks cannot use MIG.
-    const isForSeveral = (resources.gpus ?? 0) > 1
-    const usable = isForSeveral ? devices.filter(({ uuid }) => !uuid.startsWith('MIG-')) : devices
-    const fit = chooseGpusForTask(resources, usable)
-    if (fit === undefined) return findGpuBlockers(resources, usable)[0] ?? 'gpu_missing'
+    const fit = chooseGpusForTask(resources, devices)
+    if (fit === undefined) return findGpuBlockers(resources, devices)[0] ?? 'gpu_missing'
     this.assign(
       execution,
       taskId,

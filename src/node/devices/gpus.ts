@@ -26,6 +26,7 @@ import {
   type SampledGpu,
   type SystemGpu,
 } from '../../gpu/index.ts'
+import type { PlacementGpu } from '../../placement/index.ts'
 import { loadSavedItems, type MetaStore } from '../../store/index.ts'
 import type { OfferRecord } from '../../task/index.ts'
 import type { EventSink } from '../events/node-events.ts'
@@ -198,9 +199,13 @@ export class GpuManager implements TaskGpuAllocator {
     return this.samples.nvidia?.state === 'ready' ? this.init.cuda : undefined
   }
 
-  take(record: OfferRecord): Reason | undefined {
+  list(): readonly OfferedGpu[] {
+    return this.offered
+  }
+
+  take(record: OfferRecord, among: readonly PlacementGpu[] = this.offered): Reason | undefined {
     const { taskId, resources = {} } = record
-    const reason = this.ledger.take(executionIdOf(record), String(taskId), resources, this.offered)
+    const reason = this.ledger.take(executionIdOf(record), String(taskId), resources, among)
     if (resources.gpus !== undefined) this.refresh()
     return reason
   }
@@ -265,7 +270,7 @@ export class GpuManager implements TaskGpuAllocator {
     return this.probed.nvidia.length > 0 || (state === 'silent' && this.init.hasDriver())
   }
 
-  /** The GPUs offered to tasks. By default omits an integrated GPU beside a discrete one, because placement would prefer the smaller GPU. */
+  /** The GPUs offered to tasks. By default omits an integrated GPU beside a discrete one, because a task is better off waiting for that. */
   private forTasks(): readonly Gpu[] {
     const { nvidia, amd } = this.probed
     const isIntegrated = ({ facts }: Gpu): boolean => facts.amd?.isIntegrated === true

@@ -3,15 +3,15 @@
  * state, hardware faults, a task, the owner's program. A task comes before a program, because the program may be part of the task, for
  * example in a container.
  */
-import type { GpuKind, Reason } from '../../base/index.ts'
+import { type GpuKind, MiB, type Reason } from '../../base/index.ts'
 import type { ProcessOwner } from '../../exec/index.ts'
 import type { CudaFailure, DeviceProcess } from '../../gpu/index.ts'
-import type { PlacementGpu } from '../../placement/index.ts'
+import { computeGpuSpeed, guessGpuSpeed, type PlacementGpu } from '../../placement/index.ts'
 import type { GpuAssignmentTable } from './device-ledger.ts'
 import type { ForeignGpuUseTracker } from './foreign-use.ts'
 import type { GpuFaultEvidence, GpuHealthState } from './gpu-health.ts'
 import { formatGpuProcess } from './gpu-users.ts'
-import { type Gpu, listProcessesOnGpu } from './inventory.ts'
+import { factValueOrUndefined, type Gpu, listProcessesOnGpu } from './inventory.ts'
 import { ALL_DEVICES_PLACEHOLDER, type WithheldDevice } from './withheld-devices.ts'
 
 /** The rounding step for advertised free GPU memory, so that a node's record seldom changes. */
@@ -61,11 +61,14 @@ type Verdict = Pick<OfferedGpu, 'state' | 'reason' | 'heldBy'>
 export function buildOfferedGpu(gpu: Gpu, facts: GpuFacts): OfferedGpu {
   const { uuid, name, kind, memoryMib, usedMib, reservedMib, isSystemMemory, nvlinkGroup, device } = gpu
   const verdict = verdictOn(gpu, facts)
+  const computeCapability = factValueOrUndefined(gpu.facts.computeCapability)
   return {
     uuid,
     name,
     kind,
     memoryMib,
+    computeCapability,
+    speed: Math.ceil(readSpeed(gpu) || guessGpuSpeed({ ...gpu, computeCapability })),
     // Rounded like the advertised free memory, or a task that asks for exactly this would wait forever.
     ...(reservedMib > 0 && {
       usableMib: Math.floor((memoryMib - reservedMib) / GPU_STEP_MIB) * GPU_STEP_MIB,
@@ -83,6 +86,18 @@ export function buildOfferedGpu(gpu: Gpu, facts: GpuFacts): OfferedGpu {
     ),
     evidence: facts.healthOf(device)?.evidence ?? [],
   }
+}
+
+/** 0 if the driver lacks one of the facts. A MIG instance has the same part of the speed as of the memory. */
+function readSpeed({ facts, memoryMib, isPart }: Gpu): number {
+  const whole = computeGpuSpeed({
+    cores: factValueOrUndefined(facts.cores) ?? 0,
+    clockMhz: factValueOrUndefined(facts.clockMhzMax) ?? 0,
+    memoryClockMhz: factValueOrUndefined(facts.memoryClockMhzMax) ?? 0,
+    busBits: factValueOrUndefined(facts.busBits) ?? 0,
+  })
+  const wholeBytes = factValueOrUndefined(facts.memory)?.totalBytes || Number.POSITIVE_INFINITY
+  return isPart ? (whole * memoryMib * MiB) / wholeBytes : whole
 }
 
 /** The GPU memory available to a new task. Memory reserved for a task counts as used, even if the task has not allocated it yet. */

@@ -6,6 +6,9 @@ import type { OfferedGpu } from './offered-gpus.ts'
 
 type RecordedGpu = NonNullable<NodeRecord['gpus']>[number]
 
+/** Keeps a record with 16 GPUs within its limit. */
+const PROGRAM_CHARS_MAX = 48
+
 export function toNodeRecordGpu(gpu: OfferedGpu): RecordedGpu {
   const { uuid, name, memoryMib, state, reason, heldBy, nvlinkGroup, facts } = gpu
   const compute =
@@ -14,11 +17,14 @@ export function toNodeRecordGpu(gpu: OfferedGpu): RecordedGpu {
     uuid,
     name: name.slice(0, LIMITS.gpuNameCharsMax),
     memory_mib: memoryMib,
+    ...(gpu.speed && { speed: gpu.speed }),
     ...(gpu.usableMib !== undefined && { usable_mib: gpu.usableMib }),
     ...(gpu.isScreenCard === true && { screen_card: true }),
     state,
     ...(reason === undefined ? {} : { reason }),
-    ...(heldBy === undefined ? {} : { held_by: heldBy.slice(0, LIMITS.gpuNameCharsMax) }),
+    ...(heldBy === undefined
+      ? {}
+      : { held_by: heldBy.slice(0, state === 'foreign' ? PROGRAM_CHARS_MAX : LIMITS.gpuNameCharsMax) }),
     ...(gpu.isHolderSmall === true && { small_holder: true }),
     ...(nvlinkGroup === undefined ? {} : { nvlink_group: nvlinkGroup }),
     ...(compute !== undefined && { compute }),
@@ -33,6 +39,7 @@ export function fromNodeRecordGpu(gpu: RecordedGpu, freeMib: number, kind: GpuKi
     name: gpu.name,
     kind,
     memoryMib: gpu.memory_mib,
+    ...(gpu.speed && { speed: gpu.speed }),
     ...(typeof gpu.usable_mib === 'number' && { usableMib: gpu.usable_mib }),
     ...(gpu.screen_card === true && { isScreenCard: true }),
     freeMib,

@@ -333,7 +333,7 @@ export class CoreControlHandlers implements CoreHandlers {
 
   readonly steer: CoreHandlers['steer'] = async (id, request) => {
     const { submitter, queue } = this.init.node
-    await steerTask(submitter, taskId(id), request)
+    await steerTask({ submitter, queue }, taskId(id), request)
     queue.changed()
     return addRunningMembers(buildTaskView(this.submission(id).task.record), submitter)
   }
@@ -447,14 +447,15 @@ export class CoreControlHandlers implements CoreHandlers {
   explain(id: TaskId): PlacementExplanationView {
     const { task, pull } = this.submission(id)
     const { record } = task
-    const { plan, ahead } = this.init.node.queue.explain(record)
+    const { plan, place } = this.init.node.queue.explain(record)
     const fetches =
       pull &&
-      `waits for ${record.attempt?.nodeId}, which is fetching ${pull.image}${pull.line && `: ${pull.line}`}`
+      `waits for ${pull.node ?? record.attempt?.nodeId}, which is fetching ${pull.image}${pull.line && `: ${pull.line}`}`
     const away = record.array
       ? countArrayMembers(record.taskId, this.init.node.submitter.unfinished()).awayText
       : ''
-    return buildExplanationView(plan, fetches ?? describeTaskState(record) + away, ahead)
+    const prepared = this.init.node.queue.preparations.describe(record).map(({ text }) => text)
+    return buildExplanationView(plan, fetches ?? describeTaskState(record, prepared) + away, place)
   }
 
   async plan(asked: RunRequest): Promise<PlacementExplanationView> {
@@ -471,7 +472,7 @@ export class CoreControlHandlers implements CoreHandlers {
       folder: request.folderSeen,
       array: request.array && buildBatchTaskFields(request).array,
     }
-    const view = buildExplanationView(queue.explain(queue.withGpuKind(whole)).plan, undefined, undefined)
+    const view = buildExplanationView(queue.explain(queue.withGpuDefaults(whole)).plan, undefined, undefined)
     return sent ? { ...view, folder: sent } : view
   }
 
@@ -570,14 +571,15 @@ export class CoreControlHandlers implements CoreHandlers {
     const { record } = submission.task
     const { voters: all } = node.core.status.committedConfiguration
     const voters = { all, there: all.filter((peer) => peer === self.peerId || node.membership.isThere(peer)) }
-    const willBeBound =
-      node.binder.judge(record, record.attempt?.peer ?? self.peerId, true)?.cause !== undefined
+    const plan = record.reason === 'preparing' ? node.queue.explain(record).plan : undefined
+    const worker = plan && plan.surface !== 'none' ? plan.peer : record.attempt?.peer
+    const willBeBound = node.binder.judge(record, worker ?? self.peerId, true)?.cause !== undefined
     const view = buildTaskView(record)
     const folder = view.folder && { ...view.folder, sent }
     return {
       ...view,
       folder,
-      ...describeSubmitterDependence(record, self.peerId, { voters, willBeBound }, config.leaseTtlMs),
+      ...describeSubmitterDependence(record, self.peerId, { voters, willBeBound, worker }, config.leaseTtlMs),
     }
   }
 

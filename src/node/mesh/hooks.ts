@@ -126,6 +126,7 @@ export interface TaskFolderScanner {
 type TaskFolderSummary = Omit<Extract<RunEvent, { type: 'folder' }>, 'type'>
 
 const STEPS = [
+  'prefetch',
   'bring',
   'inFolder',
   'foldersOf',

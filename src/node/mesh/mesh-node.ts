@@ -91,6 +91,7 @@ import { listRequiredRaftPeers, RequiredConnections } from '../transport/link-wi
 import type { ByteStreams, Scheduler, StopTimer, Transport } from '../transport/ports.ts'
 import { TaskMessageChannel } from '../transport/task-link.ts'
 import { WorkerRankRegistry } from '../worker/group-seats.ts'
+import { PREPARE_TASK_RPC } from '../worker/preparation-messages.ts'
 import { type MachineResourceMeter, ResourceReservations } from '../worker/reservations.ts'
 import { RestartingTasks } from '../worker/restarting-tasks.ts'
 import { Worker } from '../worker/worker.ts'
@@ -186,6 +187,7 @@ export class MeshNode {
   readonly addresses: AddressTable
   readonly membership: MembershipDriver
   readonly links: PeerLinkMonitor
+  readonly ranks: WorkerRankRegistry
   readonly worker: Worker
   readonly reservations: ResourceReservations
   readonly submitter: Submitter
@@ -262,9 +264,18 @@ export class MeshNode {
     this.addresses = new AddressTable({ meta: init.stores.meta, roster: registry, logger })
 
     const serves = (peer: PeerId): boolean => peer === transport.self || init.config.remote.lends
-    this.reservations = new ResourceReservations({ ...init, rpc: this.rpc, serves })
+    this.reservations = new ResourceReservations({
+      ...init,
+      rpc: this.rpc,
+      serves,
+      devices: init.devices ?? NO_GPU_ALLOCATOR,
+      isGuest: (peer) => this.isGuest(peer),
+      onChanged: () => this.membership.refreshRecord(),
+    })
     this.restarting = this.createRestartingTasks()
+    this.ranks = new WorkerRankRegistry({ ...init, rpc: this.rpc })
     this.worker = this.createWorker()
+    this.rpc.handle(PREPARE_TASK_RPC, (request, from) => this.worker.preparations.poll(from, request))
     this.queue = this.createQueue()
     this.binder = new TaskBinder({ ...init, clocks: this.clocks }, this)
     this.rollCall = this.createRollCall()
@@ -441,6 +452,16 @@ export class MeshNode {
     })
   }
 
+  /** A change of the GPUs is announced at once, and not with the next refresh of the record. */
+  gpusChanged(): void {
+    this.reservations.advance()
+    this.membership.refreshRecord()
+  }
+
+  private isGuest(peer: PeerId): boolean {
+    return this.hooks.one('guests')?.list().includes(peer) === true
+  }
+
   private createWorker(): Worker {
     const { logger, config, stores, identity } = this.init
     return new Worker({
@@ -451,11 +472,11 @@ export class MeshNode {
       files: () => this.hooks.taskFiles ?? NOOP_TASK_FILES,
       prestartHooks: () => this.hooks.all('prestart'),
       guestRefusal: (submitter) => this.hooks.one('guests')?.refusal(submitter),
-      isGuest: (peer) => this.hooks.one('guests')?.list().includes(peer) === true,
+      isGuest: (peer) => this.isGuest(peer),
       confine: (record, spec) => this.hooks.one('guests')?.confine(record, spec) ?? spec,
       reservations: this.reservations,
       restarting: this.restarting,
-      groups: new WorkerRankRegistry({ ...this.init, rpc: this.rpc }),
+      groups: this.ranks,
       authority: this.client,
       journal: stores.workerJournal,
       outputs: stores.outputs.worker,
@@ -532,7 +553,7 @@ export class MeshNode {
       place: (record, exclude, short) => this.queue.place(record, exclude, short),
       coresFor: (record) => this.queue.coresFor(record),
       hasOtherReservations: (array) => this.queue.hasOtherReservations(array),
-      withGpuKind: (record) => this.queue.withGpuKind(record),
+      withGpuDefaults: (record) => this.queue.withGpuDefaults(record),
       onFreed: () => this.queue.changed(),
       runsSchedulesOf: (author) => this.hooks.all('runsSchedulesOf').some((runs) => runs(author)),
       resultDownloads: () => this.hooks.one('resultDownloads') ?? NO_RESULT_DOWNLOADS,

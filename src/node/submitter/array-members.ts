@@ -3,7 +3,15 @@
  * created until one has to wait. Like any task, the waiting member shows why it waits, queues at the workers and wakes machines.
  */
 
-import { LIMITS, type NodeId, notice, reservationOf, type TaskId, toCodedError } from '../../base/index.ts'
+import {
+  LIMITS,
+  type NodeId,
+  notice,
+  type PeerId,
+  reservationOf,
+  type TaskId,
+  toCodedError,
+} from '../../base/index.ts'
 import type { SubmitterEvent } from '../../task/index.ts'
 import {
   arrayMemberPosition,
@@ -19,6 +27,7 @@ import {
 import type { TaskView } from '../control/views/task-view.ts'
 import { sleep } from '../transport/ports.ts'
 import { describeTaskState } from './explaining.ts'
+import { MemberFailures } from './member-failures.ts'
 import { buildArrayMemberTask } from './member-task.ts'
 import type { NewTask } from './new-task.ts'
 import type { ArrayReservationMode } from './placing.ts'
@@ -42,6 +51,8 @@ export class TaskArrayDriver {
   private readonly array: Submission
   private readonly self: NodeId
   private readonly members = new Set<Submission>()
+  private readonly failures = new MemberFailures()
+  private readonly names = new Map<PeerId, NodeId>()
   private isMaking = false
   private awaited: Submission | undefined
   private pace: { readonly meanMs: number; readonly lastEndAt: number } | undefined
@@ -68,6 +79,21 @@ export class TaskArrayDriver {
     const most = record.folder === undefined ? LIMITS.membersAheadMax : LIMITS.membersWithFilesAheadMax
     const ahead = Math.min(most, Math.floor(LIMITS.membersAheadMsMax / meanMs))
     return ahead === 0 ? undefined : 1 + ahead
+  }
+
+  get avoided(): ReadonlyMap<PeerId, number> {
+    return this.failures.listAvoided(() =>
+      [...this.members].flatMap(
+        ({ task: { record } }) => (isPastPlacement(record) && record.attempt?.peer) || [],
+      ),
+    )
+  }
+
+  describeAvoided(): string {
+    return Array.from(
+      this.avoided,
+      ([peer, count]) => `; it avoids ${this.names.get(peer)}, where ${count} members in a row have failed`,
+    ).join('')
   }
 
   /** @param known the array members in the journal, which may be newer than the array's last saved record. */
@@ -172,6 +198,7 @@ export class TaskArrayDriver {
     else {
       this.members.add(member)
       if (this.record.cancelRequested && !member.task.record.cancelRequested) member.cancel()
+      void member.ended.then(() => this.recordEnd(member.task.record))
       await member.home()
       const { resultDownload } = member
       while (
@@ -191,6 +218,12 @@ export class TaskArrayDriver {
     if (hasReachedMaxFailures(this.record.array))
       for (const other of this.members) if (!isPastPlacement(other.task.record)) other.cancel()
     await this.fill()
+  }
+
+  private recordEnd({ state, attempt, on }: TaskRecord): void {
+    if (attempt === undefined || on !== undefined || state === 'cancelled') return
+    this.names.set(attempt.peer, attempt.nodeId)
+    this.failures.record(attempt.peer, state === 'completed')
   }
 
   /** A shared copy cannot take back what one attempt has written. */
@@ -300,7 +333,7 @@ export function countArrayMembers(
 /** Adds to the view of an array which of its members run. Other views are returned unchanged. */
 export function addRunningMembers<View extends TaskView>(
   view: View,
-  tasks: { unfinished(): readonly Submission[] },
+  tasks: { unfinished(): readonly Submission[]; describeAvoidedBy(array: TaskId): string },
 ): View {
   if (view.array === undefined) return view
   if (view.waits === undefined) return { ...view, array: { ...view.array, running: 0, away: 0 } }
@@ -316,5 +349,9 @@ export function addRunningMembers<View extends TaskView>(
     .map(({ name, attempt }) => `${name} on ${attempt?.nodeId}`)
   const more = counts.running > named.length ? ` and ${counts.running - named.length} more` : ''
   const running = named.length === 0 ? '' : `; running: ${named.join(', ')}${more}`
-  return { ...view, array: { ...view.array, ...counts }, waits: view.waits + running + awayText }
+  return {
+    ...view,
+    array: { ...view.array, ...counts },
+    waits: view.waits + running + awayText + tasks.describeAvoidedBy(view.taskId),
+  }
 }

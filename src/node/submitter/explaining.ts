@@ -3,6 +3,7 @@
 import { REASONS, unreachable } from '../../base/index.ts'
 import { countNumbersInRanges, formatLocalTime } from '../../base/values/index.ts'
 import type { PlacementPlan } from '../../placement/index.ts'
+import { isTransientReason } from '../../placement/index.ts'
 import {
   BIND_CAUSES,
   describeTaskHold,
@@ -10,9 +11,18 @@ import {
   hasReachedMaxFailures,
   type TaskRecord,
 } from '../../task/index.ts'
-import type { PlacementExplanationView } from '../control/views/explanation-view.ts'
+import type { PlacementExplanationView, QueuePlace } from '../control/views/explanation-view.ts'
 
-export function describeTaskState(record: TaskRecord): string {
+/** @param prepared what workers do for the task while it waits. */
+export function describeTaskState(record: TaskRecord, prepared: readonly string[] = []): string {
+  const state =
+    record.reason === 'preparing' && prepared.length > 0
+      ? 'waits until it is prepared'
+      : describeState(record)
+  return [state, ...prepared.filter((one) => !state.includes(one))].join('; ')
+}
+
+function describeState(record: TaskRecord): string {
   const { state, attempt, error, fallback, cancelRequested, history } = record
   const node = attempt?.nodeId ?? (formatGroupMachines(record) || 'an unknown node')
   const why = record.reason === undefined ? '' : `: ${REASONS[record.reason]?.sentence ?? record.reason}`
@@ -84,19 +94,21 @@ function failureText({ error, outcome, attempt, array, reason }: TaskRecord, why
 export function buildExplanationView(
   plan: PlacementPlan,
   now: string | undefined,
-  ahead: number | undefined,
+  place: QueuePlace | undefined,
 ): PlacementExplanationView {
   const isPlaced = plan.surface !== 'none'
   return {
     now,
-    ahead,
+    ahead: undefined,
+    ...place,
     surface: plan.surface,
     node: isPlaced ? plan.nodeId : undefined,
     ...(isPlaced && plan.group && { machines: plan.group.map(({ nodeId }) => nodeId) }),
     reason: plan.reason,
     mayWait: !isPlaced && plan.nearest !== undefined,
     nodes: plan.verdicts.map(({ nodeId: node, eligible, reasons, conditions, score }) => {
-      return { node, eligible, reasons, conditions, score }
+      const mayWait = !eligible && reasons.every(isTransientReason)
+      return { node, eligible, ...(mayWait && { mayWait }), reasons, conditions, score }
     }),
   }
 }

@@ -9,12 +9,15 @@
 import {
   type Clock,
   featureNameForOption,
+  isTakenByTasks,
   LIMITS,
   type PeerId,
   REASONS,
+  type Reason,
   reservationOf,
   type TaskId,
 } from '../../base/index.ts'
+import { countNumbersInRanges } from '../../base/values/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
 import {
   type Candidate,
@@ -26,8 +29,7 @@ import {
   explainBlockingSettings,
   explainPlacement,
   fairShareWeightOf,
-  findNearestBusyNode,
-  findWorkersToQueueAt,
+  findGpuLines,
   hasModelOnGpu,
   machinesToWake,
   mayRunOn,
@@ -35,6 +37,7 @@ import {
   type PlacementPlan,
   type PlacementPolicy,
   type PlacementTask,
+  type PlacementTurn,
   placeWaitingTasks,
   planPlacement,
   resolveGpuKind,
@@ -43,6 +46,7 @@ import {
 } from '../../placement/index.ts'
 import type { WorkerResourceShortage } from '../../task/index.ts'
 import {
+  deriveMemberTaskId,
   describeTaskHold,
   findSessionPredecessors,
   hasEndlessAttempts,
@@ -50,6 +54,7 @@ import {
   isMemberWithoutProgram,
   isPastPlacement,
   isTaskOnHold,
+  readShare,
   readTaskPriority,
   runsInSessionOrder,
   type SubmitterEvent,
@@ -57,6 +62,7 @@ import {
 } from '../../task/index.ts'
 import type { FeatureGate } from '../authority/feature-gate.ts'
 import type { NodeConfig } from '../config/index.ts'
+import type { QueuePlace } from '../control/views/explanation-view.ts'
 import type { PeerLinkMonitor } from '../members/link-watch.ts'
 import type { MemberRegistry } from '../members/member-registry.ts'
 import type { MembershipDriver } from '../members/membership-driver.ts'
@@ -65,10 +71,12 @@ import type { Rpc } from '../peers/rpc.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import type { Worker } from '../worker/worker.ts'
 import { type FunctionExecutor, NO_FUNCTIONS } from '../worker/worker-context.ts'
+import { AvoidedMachines } from './avoided-machines.ts'
 import type { PlacementMeshState } from './candidates.ts'
 import { buildPlacementCandidates, type PlacementFilter, type WakeableMachines } from './candidates.ts'
-import { CapacityClaims, CLAIM_AFTER_MS } from './claims.ts'
-import { MissingPrograms } from './missing-programs.ts'
+import { CLAIM_AFTER_MS, type ClaimingTask, planClaims, planGpuClaims } from './claim-plan.ts'
+import { CapacityClaims } from './claims.ts'
+import { FolderLocations } from './folder-locations.ts'
 import { applyOwnPlacements } from './placed-tasks.ts'
 import {
   asFiller,
@@ -79,6 +87,7 @@ import {
   type PlacementFields,
 } from './placing.ts'
 import type { Submitter } from './submitter.ts'
+import { listFillingWorkers, TaskPreparations } from './task-preparations.ts'
 
 const SCAN_MS = 1000
 /** Debounces scans, because changes come in bursts. */
@@ -87,8 +96,13 @@ const SOON_MS = 10
 const REST_FACTOR = 9
 /** A node that refused a task is asked again when its record has changed, or after this time. */
 const REFUSAL_MS = 30_000
-/** The session key of tasks that have no session. */
-const COMMON_SESSION = ''
+/** The standard messages of these reasons lack the sizes and names that the user needs. */
+const NEED_FACTS: readonly Reason[] = [
+  'gpu_too_small',
+  'gpu_model_missing',
+  'option_unmet',
+  'secrets_need_trust',
+]
 
 /** A worker's refusal of a task. It applies until the time `until`, or until the worker's node record differs from `record`. */
 interface Refusal {
@@ -129,10 +143,13 @@ export class PlacementQueue {
   private readonly init: PlacementQueueInit
   private readonly node: PlacementParts
   private readonly refusals = new Map<TaskId, ReadonlyMap<PeerId, Refusal>>()
-  /** Workers that have refused a task for lack of free cores or memory. */
+  /** Workers that have refused a task for lack of free GPUs, cores or memory. */
   private readonly shortages = new Map<PeerId, Refusal & WorkerResourceShortage>()
-  private readonly claims: CapacityClaims
-  private readonly missingPrograms = new MissingPrograms({
+  readonly claims: CapacityClaims
+  readonly preparations: TaskPreparations
+  private readonly folders = new FolderLocations(() => this.node.submitter.records())
+  private readonly avoided = new AvoidedMachines({
+    listFailing: (array) => this.node.submitter.listAvoidedBy(array),
     find: (array) => this.node.submitter.get(array),
     candidates: () => this.members(),
     policy: () => this.policy(),
@@ -152,6 +169,14 @@ export class PlacementQueue {
   constructor(init: PlacementQueueInit, node: PlacementParts) {
     this.init = init
     this.node = node
+    this.preparations = new TaskPreparations({
+      rpc: node.rpc,
+      scheduler: init.scheduler,
+      find: (id) => node.submitter.get(id),
+      canPrepare: (peer) => Array.isArray(this.recordOf(peer)?.gpus_held),
+      countSuccessors: (id) => this.findSuccessors(id)?.count ?? 0,
+      changed: () => this.policyChanged(),
+    })
     this.claims = new CapacityClaims({
       rpc: node.rpc,
       clock: init.clock,
@@ -161,14 +186,16 @@ export class PlacementQueue {
   }
 
   /** Tries to place a task, and returns the outcome as an event for the task's state machine. */
-  place(record: TaskRecord, exclude: readonly PeerId[], short?: WorkerResourceShortage): SubmitterEvent {
+  place(record: TaskRecord, refused: readonly PeerId[], short?: WorkerResourceShortage): SubmitterEvent {
+    this.avoided.addContainerProblem(record)
+    const exclude = [...refused, ...this.avoided.listWithoutContainer(record)]
     if (short !== undefined) {
       this.shortages.set(short.peer, { ...short, ...this.refusalOf(short.peer) })
       this.claims.refused(short.peer)
     }
     const { remote } = this.init.config
     const lacking = isMemberWithoutProgram(record) ? record.attempt?.peer : undefined
-    if (lacking !== undefined) this.missingPrograms.add(record, lacking)
+    if (lacking !== undefined) this.avoided.addMissingProgram(record, lacking)
     const task = this.taskOf(record)
     if (lacking !== undefined && !task.rejected?.has(lacking))
       return { type: 'unplaceable', reason: 'cannot_start', detail: 'no other machine can try its program' }
@@ -179,8 +206,11 @@ export class PlacementQueue {
     const before = runsInSessionOrder(record)
       ? findSessionPredecessors(this.records()).get(record.taskId)
       : undefined
-    // Let a scheduled run queue even with `noWait`. Otherwise a large array that keeps every core busy would starve it.
-    const isInLine = record.schedule !== undefined && findNearestBusyNode(choice) !== undefined
+    // Let a scheduled run queue even with `noWait`. Otherwise a large array that keeps every core or GPU busy would starve it.
+    const isInLine =
+      record.schedule !== undefined &&
+      choice.surface === 'none' &&
+      choice.nearest?.reasons.every(isTakenByTasks) === true
     const isHeldBack = hold !== undefined && hold.reason !== 'array_at_work'
     const mayWait = record.demand.noWait !== true || before !== undefined || isHeldBack || isInLine
     const hasFailedEverywhere =
@@ -194,13 +224,8 @@ export class PlacementQueue {
     ) {
       const missing = explainBlockingSettings(task, candidates, policy, remote.switchedOffBecause)
       const plan = planPlacement(task, candidates, policy)
-      // Add the unmet conditions for these reasons, because their standard messages lack the sizes and names that the user needs.
       const facts = plan.verdicts.flatMap(({ reasons, conditions }) =>
-        reasons.every(
-          (one) => one === 'gpu_too_small' || one === 'option_unmet' || one === 'secrets_need_trust',
-        )
-          ? conditions
-          : [],
+        reasons.every((one) => NEED_FACTS.includes(one)) ? conditions : [],
       )
       const detail = [
         describeLargestMachine(task, candidates) ?? [],
@@ -223,19 +248,28 @@ export class PlacementQueue {
     }
     const outranked =
       choice.surface !== 'none' && mayWait ? this.placeAfterHigherPriorities(record, candidates) : undefined
-    if (outranked?.surface === 'none') {
+    const wait =
+      outranked?.surface === 'none' ? eventOf(outranked) : this.preparations.findWait(record, choice)
+    if (wait !== undefined) {
       this.remember(record.taskId, exclude)
       this.scanIn(SOON_MS)
-      return eventOf(outranked)
+      return wait
     }
     if (choice.surface === 'none') {
       this.remember(record.taskId, exclude)
       const canMakeSpace = candidates.some((node) => hasModelOnGpu(node) || node.sleep !== undefined)
-      this.scanIn(canMakeSpace ? SOON_MS : reservationOf(task.resources) ? CLAIM_AFTER_MS : SCAN_MS)
+      this.scanIn(
+        canMakeSpace || task.resources.gpus
+          ? SOON_MS
+          : reservationOf(task.resources)
+            ? CLAIM_AFTER_MS
+            : SCAN_MS,
+      )
     }
     // Record the placement for fair sharing between sessions, but only if other tasks are waiting.
-    else if (this.next !== undefined) this.tookTurn(record.demand.session)
+    else if (this.next !== undefined) this.tookTurn(readShare(record))
     const event = eventOf(choice)
+    if (event.type === 'placed') this.folders.add(record.work, event.peer)
     if (event.type !== 'placed' || choice.reason !== 'local_queue_default') return event
     const missing = explainBlockingSettings(task, candidates, policy, remote.switchedOffBecause)
     return { ...event, detail: missing && `runs here, because ${missing}` }
@@ -270,10 +304,10 @@ export class PlacementQueue {
     )
   }
 
-  /** The current placement plan for a task in any state, and the number of waiting tasks ahead of it. */
+  /** The current placement plan for a task in any state, and its place in the queue. That of an array is its next member's. */
   explain(about: PlacementFields & Pick<TaskRecord, 'retries'>): {
     readonly plan: PlacementPlan
-    readonly ahead: number | undefined
+    readonly place: QueuePlace | undefined
   } {
     const candidates = this.candidates(about.taskId)
     const policy = this.policy()
@@ -281,14 +315,22 @@ export class PlacementQueue {
     const queued = this.node.submitter.isQueued(about.taskId) ? waitingForCapacity(records) : []
     const waiting = queued.map((record) => this.waitingOf(record))
     const { turns } = placeWaitingTasks(waiting, candidates, policy, this.shares(records))
-    const at = turns.findIndex((turn) => turn.waiting.task.id === about.taskId)
+    const own = new Set(
+      queued.flatMap(({ taskId, partOf }) => ([taskId, partOf].includes(about.taskId) ? taskId : [])),
+    )
+    const at = turns.findIndex((turn) => own.has(turn.waiting.task.id))
     const task = this.taskOf(about)
     const plan = planPlacement(task, candidates, excludeFailedNodes(about, task, candidates, policy))
-    return { plan, ahead: at < 0 ? undefined : at }
+    return { plan, place: at < 0 ? undefined : this.findPlace(turns, at, candidates) }
   }
 
   /** The placement plans of the first `max` waiting tasks, in queue order. */
-  waiting(max: number): readonly { readonly taskId: TaskId; readonly plan: PlacementPlan }[] {
+  waiting(max: number): readonly {
+    readonly taskId: TaskId
+    readonly plan: PlacementPlan
+    readonly place: QueuePlace
+    readonly prepared: ReturnType<TaskPreparations['describe']>
+  }[] {
     const records = this.records()
     const queued = waitingForCapacity(records)
     if (queued.length === 0) return []
@@ -296,9 +338,35 @@ export class PlacementQueue {
     const policy = buildPlacementPolicy(this.init.config)
     const waiting = queued.map((record) => this.waitingOf(record))
     const { turns } = placeWaitingTasks(waiting, candidates, policy, this.shares(records))
-    return turns.slice(0, max).map(({ waiting: { task, exclude } }) => {
-      return { taskId: task.id, plan: planPlacement(task, candidates, { ...policy, exclude }) }
+    return turns.slice(0, max).map(({ waiting: { task, exclude } }, at) => {
+      return {
+        taskId: task.id,
+        prepared: this.preparations.describe(this.node.submitter.find(task.id).task.record),
+        place: this.findPlace(turns, at, candidates),
+        plan: planPlacement(task, candidates, { ...policy, exclude }),
+      }
     })
+  }
+
+  /** Counts the tasks that want GPUs of the same workers. One that stands in no queue yet comes after all that its predecessors come after. */
+  private findPlace(
+    turns: readonly PlacementTurn[],
+    at: number,
+    candidates: readonly Candidate[],
+  ): QueuePlace {
+    const policy = this.policy()
+    const findLines = (turn: PlacementTurn | undefined, among: readonly Candidate[]): readonly Candidate[] =>
+      turn?.waiting.task.resources.gpus ? findGpuLines(turn.waiting.task, among, policy) : []
+    const lines = findLines(turns[at], candidates)
+    if (lines.length === 0) return { ahead: at }
+    const earlier = turns
+      .slice(0, at + 1)
+      .filter((turn) => findLines(turn, lines).length > 0)
+      .reverse()
+    const others =
+      earlier.map(({ waiting }) => this.claims.listOthersAhead(waiting.task.id)).find(Boolean) ?? []
+    const aheadFrom = [...new Set(others)].map((share) => share || 'other machines')
+    return { ahead: earlier.length - 1 + others.length, ...(others.length > 0 && { aheadFrom }) }
   }
 
   /** The placement plan for a task, ignoring the queue. */
@@ -321,7 +389,7 @@ export class PlacementQueue {
     if (this.next !== undefined) this.scanIn(SOON_MS)
   }
 
-  /** Forces a full scan, because a new policy can give different results for unchanged nodes. */
+  /** Forces a full scan, because a new policy or a preparation can give different results for unchanged nodes. */
   policyChanged(): void {
     this.basis = new ScanBasis()
     this.changed()
@@ -331,6 +399,7 @@ export class PlacementQueue {
     this.next?.cancel()
     this.next = undefined
     this.claims.stop()
+    this.preparations.stop()
   }
 
   private scanIn(delayMs: number): void {
@@ -356,7 +425,8 @@ export class PlacementQueue {
     const isAnyLifted = this.dropRefusals()
     if (queued.length === 0) {
       this.reserved = new Map()
-      this.claims.scanned([], () => [])
+      this.claims.planned = []
+      this.preparations.update([], records, [], this.policy())
       return this.renewClaims()
     }
     const nodes = this.candidates()
@@ -375,10 +445,8 @@ export class PlacementQueue {
       this.shares(records),
     )
     this.reserved = reserved
-    for (const { waiting: one, choice } of turns) {
-      if (choice.surface !== 'none') this.tookTurn(one.session)
-      this.node.submitter.find(one.task.id).handle(eventOf(choice))
-    }
+    const claiming = turns.flatMap((turn) => this.carryOut(turn))
+    this.preparations.update(turns, this.records(), unreserved, this.policy())
     const unplaced = turns.flatMap((turn) => (turn.choice.surface === 'none' ? [turn.waiting] : []))
     this.toClear = nodes.some(hasModelOnGpu)
       ? chooseGpusToUnload(unplaced, this.candidates(), buildPlacementPolicy(config))
@@ -387,12 +455,62 @@ export class PlacementQueue {
     this.toWake = nodes.some(({ sleep }) => sleep !== undefined)
       ? machinesToWake(tasks, this.candidates(), this.policy())
       : []
-    this.claims.scanned(unplaced, ({ task, exclude }) =>
-      findWorkersToQueueAt(task, unreserved, { ...buildPlacementPolicy(config), exclude }),
-    )
+    this.claims.planned = planClaims({
+      unplaced: claiming,
+      records: this.records(),
+      candidates: unreserved,
+      policy: buildPlacementPolicy(config),
+      nowUnixMs: this.init.clock.wall(),
+    })
     const now = scheduler.now()
     this.restsUntil = now + REST_FACTOR * (now - from)
     this.goOnWaiting()
+  }
+
+  /** Places the task, or lets it wait. @returns the tasks that queue at the workers for this turn. */
+  private carryOut({ waiting, choice }: PlacementTurn): readonly ClaimingTask[] {
+    const submission = this.node.submitter.find(waiting.task.id)
+    const { record } = submission.task
+    const event = this.preparations.findWait(record, choice) ?? eventOf(choice)
+    if (event.type === 'placed') {
+      this.tookTurn(waiting.session)
+      this.folders.add(record.work, event.peer)
+    }
+    submission.handle(event)
+    // An array makes its next member only when the last one is placed. They queue ahead of that, since several GPUs can become free at once.
+    const ids = [
+      ...(event.type === 'placed' ? [] : [record.taskId]),
+      ...(this.findSuccessors(record.taskId)?.first ?? []),
+    ]
+    const letsOthersPass = (peer: PeerId): boolean => this.preparations.letsOthersPass(record, choice, peer)
+    return ids.map((id) => ({ ...waiting, task: { ...waiting.task, id }, letsOthersPass }))
+  }
+
+  /** The members that an array with GPUs will make after this one, if it is the newest. */
+  private findSuccessors(
+    id: TaskId,
+  ): { readonly count: number; readonly first: readonly TaskId[] } | undefined {
+    const { submitter } = this.node
+    const { partOf, demand } = submitter.get(id)?.task.record ?? {}
+    const array = partOf && demand?.resources?.gpus ? submitter.get(partOf)?.task.record.array : undefined
+    if (!partOf || !array || array.atOnce !== undefined || id !== deriveMemberTaskId(partOf, array.next - 1))
+      return undefined
+    const count = countNumbersInRanges(array.indices) - array.next
+    const length = Math.min(count, LIMITS.claimsMax)
+    return { count, first: Array.from({ length }, (_, at) => deriveMemberTaskId(partOf, array.next + at)) }
+  }
+
+  /** Queues for GPUs on behalf of a task that its worker will submit. Repeat this while it waits. */
+  keepPlaceFor(
+    waiting: TaskAwaitingPlacement,
+    candidates: readonly Candidate[],
+    policy: PlacementPolicy,
+  ): void {
+    this.claims.setPlaceholder(
+      waiting.task.id,
+      planGpuClaims({ unplaced: [waiting], records: [], candidates, policy }),
+    )
+    this.renewClaims()
   }
 
   private goOnWaiting(): void {
@@ -402,13 +520,14 @@ export class PlacementQueue {
     this.renewClaims()
   }
 
-  /** Fills in a new task's `gpu_kind` if the mesh's machines determine it. */
-  withGpuKind<About extends PlacementFields>(about: About): About {
+  /** Fills in a new task's `gpu_kind` if the mesh's machines determine it, and this node's choice of GPUs. */
+  withGpuDefaults<About extends PlacementFields>(about: About): About {
     const { demand } = about
     if ((demand.resources?.gpus ?? 0) === 0) return about
     const gpu_kind = resolveGpuKind(buildPlacementTask(about), this.members(), this.policy())
-    if (gpu_kind === undefined) return about
-    return { ...about, demand: { ...demand, resources: { ...demand.resources, gpu_kind } } }
+    const choice = this.init.config.gpuChoice === 'smallest' && { smallest_gpu: true }
+    const resources = { ...demand.resources, ...(gpu_kind && { gpu_kind }), ...choice }
+    return { ...about, demand: { ...demand, resources } }
   }
 
   private renewClaims(): void {
@@ -430,9 +549,11 @@ export class PlacementQueue {
     const task = this.applyFilters(buildPlacementTask(isFiller ? asFiller(judged) : judged))
     const overbooking = about.partOf && this.node.submitter.overbookingOf(about.partOf)
     const { array } = (about.partOf && this.node.submitter.get(about.partOf)?.task.record) || {}
-    return this.missingPrograms.apply(about, {
+    return this.avoided.apply(about.array ? { ...about, partOf: about.taskId } : about, {
       ...task,
       ...(array?.machines && { isEverywhere: true }),
+      filesOn: this.folders.find(about.work),
+      ...this.preparations.describeForPlacement(this.node.submitter.get(about.taskId)?.task.record),
       overbooking: overbooking || undefined,
       isOutsideCanary: this.isOutsideCanary(about),
       isBackground: this.node.submitter.pools.isBackground(about.taskId),
@@ -461,18 +582,18 @@ export class PlacementQueue {
   }
 
   private waitingOf(record: TaskRecord): TaskAwaitingPlacement {
-    const { taskId, demand, createdUnixMs } = record
+    const { taskId, createdUnixMs } = record
     const refusals = [...(this.refusals.get(taskId) ?? [])].filter((one) => this.isInForce(one))
     return {
       task: this.taskOf(record),
       priority: readTaskPriority(record),
-      session: demand.session ?? COMMON_SESSION,
+      session: readShare(record),
       waitedMs: this.init.clock.wall() - createdUnixMs,
-      exclude: new Set(refusals.map(([peer]) => peer)),
+      exclude: new Set([...refusals.map(([peer]) => peer), ...this.avoided.listWithoutContainer(record)]),
     }
   }
 
-  private tookTurn(session = COMMON_SESSION): void {
+  private tookTurn(session: string): void {
     this.lastTurns.set(session, ++this.turn)
   }
 
@@ -480,7 +601,7 @@ export class PlacementQueue {
   private shares(records: readonly TaskRecord[]): ReadonlyMap<string, SessionShare> {
     const shares = new Map<string, SessionShare>()
     for (const record of records) {
-      const session = record.demand.session ?? COMMON_SESSION
+      const session = readShare(record)
       const { atWork = 0, lastTurn = this.lastTurns.get(session) ?? 0 } = shares.get(session) ?? {}
       const more =
         isPastPlacement(record) && record.group === undefined
@@ -544,15 +665,23 @@ export class PlacementQueue {
   }
 
   /** All nodes with their reservations. @param except a task to treat as not yet placed. */
-  private candidates(except?: TaskId): readonly Candidate[] {
+  candidates(except?: TaskId): readonly Candidate[] {
     for (const entry of this.shortages) if (!this.isInForce(entry)) this.shortages.delete(entry[0])
     const nodes = this.members().map(({ capacity, ...node }) => {
+      const refusal = this.shortages.get(node.peer)?.reason
+      const recorded = node.sleep === undefined ? this.recordOf(node.peer)?.gpus_held : undefined
+      // A refusal shows that the record is out of date.
+      const isStale = refusal === 'reserved_for_earlier'
+      const held = node.machine?.gpus.flatMap(({ uuid }, at) =>
+        isStale || recorded?.includes(at) ? uuid : [],
+      )
       const updates = {
-        shortage: this.shortages.get(node.peer)?.reason,
+        shortage: isStale ? undefined : refusal,
         heldFor: this.claims.readyAt(node.peer),
       }
       return {
         ...node,
+        gpuLine: recorded && held ? this.claims.describeGpuLine(node.peer, held) : undefined,
         reservedFor: this.reserved.get(node.peer),
         capacity: capacity && { ...capacity, ...updates },
       }
@@ -613,7 +742,9 @@ class ScanBasis {
 
 /** The value compared to detect a changed task: the immutable record if queued, else only id and worker, since output keeps changing the record. */
 const taskPart = (record: TaskRecord): TaskRecord | string =>
-  record.state === 'queued' ? record : `${record.taskId} ${record.attempt?.peer}`
+  record.state === 'queued'
+    ? record
+    : `${record.taskId} ${record.attempt?.peer} ${listFillingWorkers(record)}`
 
 /** A JSON replacer that omits round-trip times and sleep notices. They change constantly and never decide whether a task waits. */
 const withoutNoise = (key: string, value: unknown): unknown =>

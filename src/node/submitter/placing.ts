@@ -15,6 +15,7 @@ import {
   hasSecrets,
   isInteractiveOrNested,
   needsTrustedWorker,
+  readGroupRankInfo,
   type TaskRecord,
   uploadedFolderOf,
 } from '../../task/index.ts'
@@ -56,6 +57,7 @@ export function buildPlacementTask(about: PlacementFields): PlacementTask {
     id: taskId,
     on: on === undefined ? undefined : nodeId(on),
     group,
+    rankOf: readGroupRankInfo(work)?.taskId,
     ...(typedOn && { typedOn }),
     ...(isFiller && { isFiller }),
     ...(imageOn?.length && { imageOn }),
@@ -76,7 +78,7 @@ export function buildPlacementTask(about: PlacementFields): PlacementTask {
   }
 }
 
-/** Adds the nodes where the task has failed to the policy's exclusions, if another remote node is free. The machine may have caused the failure. */
+/** Adds the nodes where the task has failed to the policy's exclusions, if another one that lends itself is free. The machine may have caused the failure. */
 export function excludeFailedNodes(
   { retries, diskErrorsOn = [] }: Pick<TaskRecord, 'retries' | 'diskErrorsOn'>,
   task: PlacementTask,
@@ -87,7 +89,9 @@ export function excludeFailedNodes(
   if (failedOn.length === 0) return policy
   const avoiding = { ...policy, exclude: new Set([...policy.exclude, ...failedOn]) }
   const { surface } = choosePlacement(task, candidates, avoiding)
-  return surface === 'none' || surface === 'local' ? policy : avoiding
+  const lends = candidates.some(({ self, remoteExecute }) => self && remoteExecute)
+  const isSpared = task.typedOn === undefined && !(lends && task.resources.gpus)
+  return surface === 'none' || (surface === 'local' && isSpared) ? policy : avoiding
 }
 
 export function buildPlacementPolicy(config: NodeConfig): Omit<PlacementPolicy, 'exclude'> {

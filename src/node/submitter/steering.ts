@@ -3,10 +3,15 @@
 import { CodedError, LIMITS, type TaskId } from '../../base/index.ts'
 import { isPastPlacement, readTaskPriority, type TaskRecord } from '../../task/index.ts'
 import type { SteerRequest } from '../control/views/task-view.ts'
+import type { PlacementQueue } from './placement-queue.ts'
 import type { Submitter } from './submitter.ts'
 
 /** Resolves when the change is on disk. @throws CodedError `task.not_waiting`, `task.queued_as_member`, `task.no_higher_priority` */
-export async function steerTask(submitter: Submitter, taskId: TaskId, request: SteerRequest): Promise<void> {
+export async function steerTask(
+  { submitter, queue }: { readonly submitter: Submitter; readonly queue: PlacementQueue },
+  taskId: TaskId,
+  request: SteerRequest,
+): Promise<void> {
   const submission = submitter.find(taskId)
   const { record } = submission.task
   if (isPastPlacement(record)) throw new CodedError('task.not_waiting', { taskId, state: record.state })
@@ -14,7 +19,10 @@ export async function steerTask(submitter: Submitter, taskId: TaskId, request: S
   if (record.partOf !== undefined)
     throw new CodedError('task.queued_as_member', { taskId, whole: record.partOf })
   const { priority: asked = readTaskPriority(record), isHeld = record.isHeld === true } = request
-  const priority = asked === 'next' ? findLeadingPriority(submitter, record) : asked
+  const aboveOthers = record.demand.resources?.gpus
+    ? Math.min(queue.claims.rivalPriority + 1, LIMITS.taskPriorityMax)
+    : 0
+  const priority = asked === 'next' ? Math.max(findLeadingPriority(submitter, record), aboveOthers) : asked
   const changed = [submission, ...submitter.membersOf(taskId)]
   for (const one of changed) one.handle({ type: 'steered', priority, isHeld })
   await Promise.all(changed.map((one) => one.written()))

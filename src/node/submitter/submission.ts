@@ -12,6 +12,7 @@ import {
   type LeaseId,
   LIMITS,
   type Logger,
+  type NodeId,
   type Notice,
   type PeerId,
   type ScopeKey,
@@ -35,9 +36,11 @@ import {
   isFinal,
   isGroupRankWork,
   isInteractive,
+  NO_FILE_PROGRESS,
   type OrderedEffect,
   parseTraceId,
   readAttemptName,
+  type StepProgress,
   type SubmittedTask,
   type SubmitterEffect,
   type SubmitterEvent,
@@ -178,11 +181,24 @@ export class Submission {
   /** The progress of the file upload or download. */
   moved: FileTransferProgress | undefined
   /** The latest progress of the image pull. Cleared when the task's state changes. */
-  pull: ImagePullProgress | undefined
+  pull: (ImagePullProgress & { readonly node?: NodeId }) | undefined
   /** Resolves when the task has ended and its result download has finished, failed or been skipped. */
   readonly home = async (): Promise<void> => {
     await this.ended
     await this.resultDownload.afterEnd()
+  }
+
+  /** @param progress `undefined` when the preparation is over. */
+  showPreparation(node: NodeId, progress: StepProgress | undefined): void {
+    if (this.task.record.state !== 'queued') return
+    const { pull, waits: _, ...files }: StepProgress = progress ?? NO_FILE_PROGRESS
+    // An empty line announces the pull.
+    if (pull && this.pull === undefined) void this.reader.say({ type: 'pull', ...pull, line: '', node })
+    if (pull?.line) void this.reader.say({ type: 'pull', ...pull, node })
+    this.pull = pull && { ...pull, node }
+    if (files.bytesTotal > 0) this.filesMoved({ way: 'out', ...files, node })
+    else if (this.moved?.node === node)
+      this.filesMoved({ ...this.moved, files: this.moved.filesTotal, bytes: this.moved.bytesTotal })
   }
 
   addFolderNotices(more: readonly Notice[]): void {

@@ -64,7 +64,7 @@ interface SubmitterInit extends Omit<SubmissionContext, 'returns' | 'ended' | 'f
   readonly rights: Pick<RoleChecker, 'role'>
   readonly runsNoCommands?: boolean | undefined
   readonly sharesTasks?: boolean
-  readonly withGpuKind: (record: TaskRecord) => TaskRecord
+  readonly withGpuDefaults: (record: TaskRecord) => TaskRecord
   /** Called when an ended task frees its reservation. */
   readonly onFreed: () => void
   readonly onForgotten?: (records: readonly TaskRecord[]) => Promise<unknown>
@@ -241,7 +241,7 @@ export class Submitter {
       createdUnixMs: clock.wall(),
     })
     // Array members and ranks inherit the GPU kind of their array or group.
-    const record = isOfArray(task) || isGroupRankWork(task.work) ? asked : this.init.withGpuKind(asked)
+    const record = isOfArray(task) || isGroupRankWork(task.work) ? asked : this.init.withGpuDefaults(asked)
     if (runsInSessionOrder(record)) this.makeWayFor(record)
     const submission = this.adopt(record, reader)
     submission.handle({ type: 'submitted' })
@@ -292,6 +292,15 @@ export class Submitter {
   /** The overbooking factor for the members of a running array (see `PlacementTask.overbooking`). */
   overbookingOf(array: TaskId): number | undefined {
     return this.arrays.get(array)?.overbooking
+  }
+
+  /** The machines that an array avoids, each with its failures in a row. */
+  listAvoidedBy(array: TaskId): ReadonlyMap<PeerId, number> {
+    return this.arrays.get(array)?.avoided ?? new Map()
+  }
+
+  describeAvoidedBy(array: TaskId): string {
+    return this.arrays.get(array)?.describeAvoided() ?? ''
   }
 
   isQueued(id: TaskId): boolean {

@@ -17,15 +17,21 @@ interface Voters {
 
 /** Reports whether a detached task needs this node to stay online, and why. @param leaseTtlMs how long a lease is valid without renewal. */
 export function describeSubmitterDependence(
-  { state, attempt, group }: TaskRecord,
+  { state, attempt, group, reason }: TaskRecord,
   self: PeerId,
-  { voters, willBeBound }: { readonly voters: Voters; readonly willBeBound: boolean },
+  {
+    voters,
+    willBeBound,
+    worker = attempt?.peer,
+  }: { readonly worker?: PeerId | undefined; readonly voters: Voters; readonly willBeBound: boolean },
   leaseTtlMs: number,
 ): Pick<TaskView, 'needsThisNode' | 'endsWithinMs'> {
   if (isFinal(state)) return {}
-  if (state === 'queued' || state === 'placing' || group !== undefined) return { needsThisNode: 'waits_here' }
-  if (attempt?.peer === self) return { needsThisNode: 'runs_here' }
-  if (attempt?.bound !== undefined || (state === 'leasing' && willBeBound)) return {}
+  const isPreparing = state === 'queued' && reason === 'preparing'
+  if ((state === 'queued' && !isPreparing) || state === 'placing' || group !== undefined)
+    return { needsThisNode: 'waits_here' }
+  if (worker === self) return { needsThisNode: 'runs_here' }
+  if (attempt?.bound !== undefined || ((state === 'leasing' || isPreparing) && willBeBound)) return {}
   const others = voters.there.filter((voter) => voter !== self)
   const needsThisVote = voters.all.includes(self) && 2 * others.length <= voters.all.length
   return needsThisVote ? { needsThisNode: 'only_voter', endsWithinMs: leaseTtlMs } : {}

@@ -76,8 +76,8 @@ export function buildTaskView(record: TaskRecord): TaskView {
   }
 }
 
-function describeRestarts({ starts, history, array }: TaskRecord): Pick<TaskView, 'restarts'> {
-  if (starts < 2 || array !== undefined) return {}
+function describeRestarts({ starts, history, array, group }: TaskRecord): Pick<TaskView, 'restarts'> {
+  if (starts < 2 || (array ?? group) !== undefined) return {}
   const runs = (at: number): boolean => history[at]?.state === 'running'
   const last = history.findLastIndex((_, at) => runs(at) && !runs(at - 1))
   const before = history.findLastIndex((_, at) => at < last && runs(at))

@@ -125,6 +125,6 @@ function describeUpload(
     ...(bytes === undefined ? {} : { bytes }),
     ...(inside === undefined ? {} : { inside }),
     ...(checkpoint === undefined ? {} : { checkpoint }),
-    ...(setup === undefined ? {} : { setup: { run: setup.run, when: [...setup.when] } }),
+    ...(setup === undefined ? {} : { setup: { ...setup, when: [...setup.when] } }),
   }
 }

@@ -4,6 +4,8 @@ import { LIMITS, MiB, QUEUE_MODES, WORK_TYPES } from '../../base/index.ts'
 import { byteSizeKind, decimalKind, durationKind, integerKind } from '../../base/values/index.ts'
 import {
   ARRAY_CONCURRENCY_KIND,
+  COMPUTE_CAPABILITY_KIND,
+  GPU_MODEL_KIND,
   IMAGE_NAME_KIND,
   parseArrayOption,
   parseDependencies,
@@ -232,10 +234,24 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
   },
   {
     flag: '--min-vram <size>',
-    help: 'free memory that each GPU must have, such as 20GiB (GiB and G are 1024³ bytes, GB is 1000³); this option and the next four ask for one GPU if --gpus is missing',
+    help: 'free memory that each GPU must have, such as 20GiB (GiB and G are 1024³ bytes, GB is 1000³); this option and the next six ask for one GPU if --gpus is missing',
     field: 'demand.resources.min_vram_mib',
     kind: byteSizeKind({ unitBytes: MiB }),
     tool: { type: 'text', help: 'free memory that each GPU must have, such as 20GiB' },
+  },
+  {
+    flag: '--gpu-model <names>',
+    help: 'use only GPUs with these words in their name, such as 3090 or "A100,H100"',
+    field: 'demand.resources.extra.gpu_model',
+    kind: GPU_MODEL_KIND,
+    since: '0.6',
+  },
+  {
+    flag: '--min-compute <version>',
+    help: 'lowest compute capability that is accepted, such as 8.0 for bfloat16',
+    field: 'demand.resources.extra.min_compute',
+    kind: COMPUTE_CAPABILITY_KIND,
+    since: '0.6',
   },
   {
     flag: '--min-driver <version>',

@@ -24,6 +24,17 @@ export const VERSION_NUMBER_KIND = wordKind('a version number such as 550.54', (
   /^\d{1,5}(\.\d{1,5}){0,3}$/.test(text) ? text : new Refused(),
 )
 
+export const GPU_MODEL_KIND = textKind(
+  'words of a name that `populi gpus` lists, such as 3090',
+  LIMITS.gpuNameCharsMax,
+)
+
+/** Compilers write 8.6 as `sm_86` or `86`. */
+export const COMPUTE_CAPABILITY_KIND = wordKind('a compute capability such as 8.0', (text) => {
+  const version = text.replace(/^(?:sm_?)?([2-9]|\d\d)(\d)$/i, '$1.$2')
+  return /^\d\d?(\.\d)?$/.test(version) ? version : new Refused()
+})
+
 /** An image reference (registry, path, tag and digest) as podman and Docker parse it. */
 const REFERENCE =
   /^(([\w.-]+[.:][\w.-]+|\[[\w:]+\](:\d+)?)\/)?[a-z0-9][a-z0-9._-]*(\/[a-z0-9][a-z0-9._-]*)*(:\w[\w.-]*)?(@\w+:[0-9a-f]+)?$/

@@ -86,13 +86,11 @@ export class WorkerGroupRank {
     this.launch = launch
   }
 
-  /** Stops watching the group. @returns true if the command was still waiting to start; it then never starts. */
-  close(): boolean {
-    const wasHeld = this.launch !== undefined
+  /** Stops watching the group. A command that still waits never starts. */
+  close(): void {
     this.launch = undefined
     this.stopPolling()
     this.others.clear()
-    return wasHeld
   }
 
   /** Answers the submitter's poll on whether this rank is ready. @param port a free port on this machine. */

@@ -28,6 +28,10 @@ export class WorkerRankRegistry {
     init.rpc.handle(WATCH_RANK_RPC, ({ taskId }) => this.stateOf(taskId))
   }
 
+  get count(): number {
+    return this.seats.size
+  }
+
   take(record: OfferRecord, stop: (cause: StopCause) => void): WorkerGroupRank {
     const seat = new WorkerGroupRank(this.init, record, stop)
     this.seats.set(String(record.taskId), seat)

@@ -1,14 +1,14 @@
 /**
- * Allocates this machine's cores and memory (`reservation-line.ts`). The queue has two kinds of entries. An offer waits briefly, so that
+ * Allocates this machine's GPUs, cores and memory (`reservation-line.ts`). The queue has two kinds of entries. An offer waits briefly, so that
  * the next array member starts as soon as one ends. A *claim* holds a place for a task that waits at its submitter for any length of
  * time; the submitter renews the claim and is notified when it may offer the task.
  */
 
-import { z } from 'zod'
 import {
   addAmounts,
   type ExecutionId,
   findInsufficientResource,
+  isTakenByTasks,
   LIMITS,
   type PeerId,
   type Reason,
@@ -17,37 +17,33 @@ import {
   ZERO_RESOURCES,
 } from '../../base/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
-import type { OfferRecord } from '../../task/index.ts'
-import { peerRequest } from '../peers/request.ts'
+import { type OfferRecord, readGroupRankInfo } from '../../task/index.ts'
 import type { Rpc } from '../peers/rpc.ts'
-import { SUBMITTING_ROLES } from '../roles/role-table.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
+import {
+  type CapacityClaim,
+  CLAIM_CAPACITY_RPC,
+  CLAIM_POLL_MS,
+  type ClaimAnswer,
+  type ClaimRequest,
+  fingerprintAnswer,
+  NO_ANSWER,
+} from './claim-messages.ts'
 import { executionIdOf } from './execution-spec.ts'
-import { ReservationQueue, type ReservationTicket } from './reservation-line.ts'
+import {
+  type LinePosition,
+  type MachineSupply,
+  ReservationQueue,
+  type ReservationRequest,
+  type ReservationTicket,
+} from './reservation-line.ts'
+import type { TaskGpuAllocator } from './worker-context.ts'
 
-/** The long-poll timeout of a claim request. A claim that is not renewed within three times this period is dropped. */
-export const CLAIM_POLL_MS = 2000
-/** Memory is polled, because no event signals that other programs have freed some. */
+/** Memory is polled, also that of GPUs, because no event signals that other programs have freed some. */
 const MEMORY_POLL_MS = 1000
 const MEMORY_STEP_MIB = 256
-
-const taskNumber = z.int().positive()
-const claimSchema = z.object({
-  taskId: taskNumber,
-  need: z.object({ cores: z.number().nonnegative(), memoryMib: z.number().nonnegative() }),
-  priority: z.int().min(0).max(LIMITS.taskPriorityMax),
-})
-export type CapacityClaim = z.output<typeof claimSchema>
-
-/** Replaces the submitter's claims on this worker. Long poll: responds with the ids of the tasks that can start once they differ from `ready`. */
-export const CLAIM_CAPACITY_RPC = peerRequest('worker.claim', {
-  roles: SUBMITTING_ROLES,
-  input: z.object({
-    claims: z.array(claimSchema).max(LIMITS.claimsMax),
-    ready: z.array(taskNumber).max(LIMITS.claimsMax),
-  }),
-  output: z.array(taskNumber).max(LIMITS.claimsMax),
-})
+/** The task id of the place that is kept for the next offer of a submitter before version 0.6, which cannot claim GPUs. */
+const ANY_TASK = 0
 
 /** The abbreviated peer id that identifies a submitter in node records. */
 export const abbreviatePeerId = (peer: PeerId): string => peer.slice(-12)
@@ -66,17 +62,24 @@ export interface MachineResourceMeter {
 
 interface ReservationsInit {
   readonly machine?: MachineResourceMeter | undefined
+  readonly devices: TaskGpuAllocator
   readonly rpc: Rpc
   readonly scheduler: Scheduler
   /** Whether this node runs tasks of that submitter. */
   readonly serves: (submitter: PeerId) => boolean
+  readonly isGuest: (submitter: PeerId) => boolean
+  /** Called when the GPUs that are held back may have changed. */
+  readonly onChanged: () => void
 }
+
+type TaskKey = Pick<ReservationRequest, 'submitter' | 'taskId'>
 
 interface Claimant {
   readonly tickets: readonly ReservationTicket[]
-  readonly stopExpiry: StopTimer
-  /** Answers the pending long poll if the ready claims have changed or `isLast` is set. */
-  readonly answer: (ready: ReadonlySet<ReservationTicket>, isLast: boolean) => void
+  readonly known: string
+  /** Answers the long poll. `undefined` afterwards. */
+  resolve: ((answer: ClaimAnswer) => void) | undefined
+  stopTimer: StopTimer
 }
 
 export class ResourceReservations {
@@ -87,11 +90,15 @@ export class ResourceReservations {
   private readonly offers = new Map<ReservationTicket, () => void>()
   private readonly claimants = new Map<PeerId, Claimant>()
   private stopPoll: StopTimer | undefined
+  private heldGpus: readonly string[] = []
   private otherUse = ZERO_RESOURCES
 
   constructor(init: ReservationsInit) {
     this.init = init
-    init.rpc.handle(CLAIM_CAPACITY_RPC, ({ claims, ready }, from) => this.claim(from, claims, ready))
+    init.rpc.handle(CLAIM_CAPACITY_RPC, async (request, from) => {
+      const answer = await this.claim(from, request)
+      return request.held === undefined ? answer.ready : answer
+    })
   }
 
   /** The number of attempts that hold cores. */
@@ -106,10 +113,16 @@ export class ResourceReservations {
     return this.offers.size > 0
   }
 
+  get hasGpuWaiters(): boolean {
+    return this.line.tickets.some(({ gpus }) => gpus)
+  }
+
   /** Queues the offer. Resolves when it is ready or times out; returns `undefined` if `take` can be called at once. */
   wait(record: OfferRecord): Promise<void> | undefined {
     const ticket = this.ticketOf(record)
-    if (ticket === undefined || this.line.position(this.available, ticket).ready.has(ticket)) return undefined
+    // A task with GPUs waits at its submitter, where another machine can take it.
+    if (ticket === undefined || ticket.gpus || this.line.position(this.available, ticket).ready.has(ticket))
+      return undefined
     const { promise, resolve } = Promise.withResolvers<void>()
     const end = (): void => {
       stopTimer()
@@ -123,15 +136,26 @@ export class ResourceReservations {
     return promise
   }
 
-  /** Reserves the attempt's cores and memory until `giveBack`. @returns the reason for a refusal, or `undefined` on success. */
+  /** Reserves the attempt's resources until `giveBack`. @returns the reason for a refusal, or `undefined` on success. */
   take(record: OfferRecord): Reason | undefined {
-    const need = reservationOf(record.resources)
-    if (need === undefined) return undefined
+    const { devices } = this.init
     const ticket = this.ticketOf(record)
-    if (ticket === undefined)
-      return `${findInsufficientResource(need, this.init.machine?.total ?? ZERO_RESOURCES) ?? 'cores'}_missing`
+    if (ticket === undefined) return this.findMissing(record)
     const lack = this.line.take(ticket, this.available)
-    return lack && `${lack}_taken`
+    if (ticket.gpus === undefined) return lack
+    if (lack !== undefined) {
+      // On this reason, the submitter queues the task here.
+      if (lack === 'gpu_leased' && record.share !== undefined) return 'reserved_for_earlier'
+      if (isTakenByTasks(lack) && record.share === undefined && !this.line.find(record.submitter, ANY_TASK))
+        this.line.join({ ...ticket, taskId: ANY_TASK, gpus: { ...ticket.gpus, drainsElsewhere: true } })
+      return lack
+    }
+    const refusal = devices.take(
+      record,
+      devices.list().filter(({ uuid }) => ticket.uuids?.includes(uuid)),
+    )
+    this.advance()
+    return refusal
   }
 
   /** Releases the reservation of an attempt that has ended or will not start. */
@@ -140,16 +164,22 @@ export class ResourceReservations {
     if (ticket === undefined) return
     this.tickets.delete(execution)
     this.line.leave(ticket)
+    this.init.devices.giveBack(execution)
     this.offers.get(ticket)?.()
     this.advance()
   }
 
   /** Restores the reservation of a command that kept running while the node restarted. */
-  resume(record: OfferRecord): void {
-    const { submitter, taskId, priority = LIMITS.taskPriorityDefault } = record
-    const need = reservationOf(record.resources)
-    if (need !== undefined)
-      this.tickets.set(executionIdOf(record), this.line.hold({ submitter, taskId, need, priority }))
+  resume(record: OfferRecord, uuids: readonly string[]): void {
+    const request = this.requestOf(record)
+    if (request !== undefined) this.tickets.set(executionIdOf(record), this.line.hold(request, uuids))
+    this.init.devices.resume?.(record, uuids)
+  }
+
+  /** Gives the place of one task to another that is about to be offered. */
+  passPlace(from: TaskKey, to: TaskKey): void {
+    const ticket = this.line.find(from.submitter, from.taskId)
+    if (ticket !== undefined) this.dropUnlessUsed(this.line.join({ ...ticket, ...to }, ticket))
   }
 
   stop(): void {
@@ -161,10 +191,14 @@ export class ResourceReservations {
   /** The capacity fields of this node's record. @param running the number of running attempts. */
   recordFields(running: number): Partial<NodeRecord> {
     const { machine } = this.init
-    if (machine === undefined) return {}
     const { available } = this
+    const ofGpus = available.gpus.length > 0 && {
+      gpus_held: available.gpus.flatMap(({ uuid }, at) => (this.heldGpus.includes(uuid) ? at : [])),
+    }
+    if (machine === undefined) return { ...ofGpus }
     const entries = new Map<string | undefined, ResourceAmount & { readonly tasks: number }>()
     const add = (name: string | undefined, need: ResourceAmount, tasks: number): void => {
+      if (need.cores + need.memoryMib === 0) return
       const isListed = entries.has(name) || entries.size < LIMITS.recordedSubmittersMax
       const by = isListed ? name : undefined
       const before = entries.get(by) ?? { ...ZERO_RESOURCES, tasks: 0 }
@@ -186,6 +220,7 @@ export class ResourceReservations {
       ...(by && { by }),
     }))
     return {
+      ...ofGpus,
       capacity: recorded(machine.total),
       other_use: recorded(this.otherUse),
       ...(reserved.length > 0 && {
@@ -197,24 +232,48 @@ export class ResourceReservations {
 
   /** Gets or enqueues the attempt's ticket. Returns `undefined` if the task reserves nothing, or more than the machine has. */
   private ticketOf(record: OfferRecord): ReservationTicket | undefined {
-    const { submitter, taskId, resources, priority = LIMITS.taskPriorityDefault } = record
-    const need = reservationOf(resources)
-    if (
-      need === undefined ||
-      findInsufficientResource(need, this.init.machine?.total ?? ZERO_RESOURCES) !== undefined
-    )
-      return undefined
     const execution = executionIdOf(record)
-    const ticket = this.tickets.get(execution) ?? this.line.join({ submitter, taskId, need, priority })
+    const request = this.requestOf(record)
+    if (this.tickets.has(execution) || request === undefined || this.findMissing(record))
+      return this.tickets.get(execution)
+    const { submitter, taskId, gpus } = request
+    const ticket = this.line.join(
+      request,
+      this.line.find(submitter, taskId) ?? (gpus && this.line.find(submitter, ANY_TASK)),
+    )
     this.tickets.set(execution, ticket)
     return ticket
   }
 
+  private findMissing({ resources }: OfferRecord): Reason | undefined {
+    const { total = ZERO_RESOURCES } = this.init.machine ?? {}
+    const lack = findInsufficientResource(reservationOf(resources) ?? ZERO_RESOURCES, total)
+    return lack && `${lack}_missing`
+  }
+
+  private requestOf(record: OfferRecord): ReservationRequest | undefined {
+    const { submitter, resources, work, share = '', priority = LIMITS.taskPriorityDefault } = record
+    const [need, gpus] = [reservationOf(resources), resources?.gpus ? { resources, share } : undefined]
+    const taskId = Number((gpus && work && readGroupRankInfo(work)?.taskId) ?? record.taskId)
+    return (need ?? gpus) && this.admit({ submitter, taskId, need: need ?? ZERO_RESOURCES, priority, gpus })
+  }
+
+  /** A guest can neither outrank the owner's tasks nor make up shares. */
+  private admit(request: ReservationRequest): ReservationRequest {
+    const { submitter, priority, gpus } = request
+    const isGuest = this.init.isGuest(submitter)
+    return {
+      ...request,
+      priority: isGuest ? Math.min(priority, LIMITS.taskPriorityDefault) : priority,
+      gpus: gpus && { ...gpus, share: (!isGuest && gpus.share) || this.init.rpc.nameOf(submitter) },
+    }
+  }
+
   /** The total available for reservations. Free memory is measured only while a queued task needs memory. */
-  private get available(): ResourceAmount {
+  private get available(): MachineSupply {
     const { total = ZERO_RESOURCES } = this.init.machine ?? {}
     const isAsked = this.line.tickets.some(({ need }) => need.memoryMib > 0)
-    return isAsked ? { ...total, memoryMib: this.usableMib } : total
+    return { ...total, ...(isAsked && { memoryMib: this.usableMib }), gpus: this.init.devices.list() }
   }
 
   /** The memory available for all reservations: free memory plus reserved memory in use, which would otherwise be subtracted twice. */
@@ -227,55 +286,100 @@ export class ResourceReservations {
     return Math.min(machine.total.memoryMib, mib)
   }
 
-  private claim(
-    submitter: PeerId,
-    claims: readonly CapacityClaim[],
-    known: readonly number[],
-  ): Promise<number[]> {
+  private claim(submitter: PeerId, request: ClaimRequest): Promise<ClaimAnswer> {
     const { scheduler, serves } = this.init
     const isOffered = ({ taskId }: CapacityClaim): boolean =>
       [...this.tickets.values()].some((one) => one.taskId === taskId && one.submitter === submitter)
-    const wanted = serves(submitter) ? claims.filter((one) => !isOffered(one)) : []
+    const wanted = serves(submitter) ? request.claims.filter((one) => !isOffered(one)) : []
     // Enqueue the new claims before dropping the old ones, so that renewed claims keep their queue position.
-    const tickets = wanted.map((one) => this.line.join({ ...one, submitter }))
+    const tickets = wanted.map(({ gpus, ...claim }, rank) =>
+      this.line.join(this.admit({ ...claim, submitter, gpus: gpus && { ...gpus, rank } })),
+    )
     this.dropClaims(submitter)
-    const { promise, resolve } = Promise.withResolvers<number[]>()
-    const answer: Claimant['answer'] = (ready, isLast) => {
-      const ids = tickets.flatMap((ticket) => (ready.has(ticket) ? ticket.taskId : []))
-      if (isLast || ids.join() !== known.join()) resolve(ids)
-    }
-    if (claims.length === 0) resolve([])
+    const { promise, resolve } = Promise.withResolvers<ClaimAnswer>()
+    if (request.claims.length === 0) resolve(NO_ANSWER)
     else {
-      const stopAnswer = scheduler.after(CLAIM_POLL_MS, () =>
-        answer(this.line.position(this.available).ready, true),
+      const stopTimer = scheduler.after(CLAIM_POLL_MS, () =>
+        this.answer(submitter, this.line.position(this.available), true),
       )
-      void promise.then(stopAnswer)
-      const stopExpiry = scheduler.after(3 * CLAIM_POLL_MS, () => {
-        this.dropClaims(submitter)
-        this.advance()
-      })
-      this.claimants.set(submitter, { tickets, answer, stopExpiry })
+      this.claimants.set(submitter, { tickets, known: fingerprintAnswer(request), resolve, stopTimer })
     }
     this.advance()
     return promise
+  }
+
+  /** Answers the pending long poll if there is news, or `isLast` is set. A submitter that does not ask again has gone to sleep. */
+  private answer(submitter: PeerId, { ready, heldGpus }: LinePosition, isLast: boolean): void {
+    const claimant = this.claimants.get(submitter)
+    if (claimant?.resolve === undefined) return
+    const isGuest = this.init.isGuest(submitter)
+    const news = {
+      rivalPriority:
+        isGuest || !claimant.tickets.some(({ gpus }) => gpus)
+          ? undefined
+          : this.line.tickets.find((one) => one.gpus && one.submitter !== submitter)?.priority,
+      ready: claimant.tickets.flatMap((one) => (ready.has(one) ? one.taskId : [])),
+      held: claimant.tickets.flatMap((one) =>
+        heldGpus.has(one) ? { taskId: one.taskId, uuids: heldGpus.get(one) ?? [] } : [],
+      ),
+      open: claimant.tickets.some(({ gpus }) => gpus?.isPreparing) ? this.listOpenGpus(heldGpus) : undefined,
+      order: this.line
+        .forecastGpuTurns()
+        .slice(0, LIMITS.listedClaimsMax)
+        .map(
+          (one) => (one.submitter === submitter && one.taskId) || (isGuest ? '' : (one.gpus?.share ?? '')),
+        ),
+    }
+    if (!isLast && fingerprintAnswer(news) === claimant.known) return
+    claimant.resolve(news)
+    claimant.resolve = undefined
+    claimant.stopTimer()
+    claimant.stopTimer = this.init.scheduler.after(CLAIM_POLL_MS, () => {
+      this.dropClaims(submitter)
+      this.advance()
+    })
+  }
+
+  private listOpenGpus(heldGpus: LinePosition['heldGpus']): string[] {
+    const held = [...heldGpus.values()].flat()
+    return this.init.devices
+      .list()
+      .flatMap(({ uuid, state }) => (state === 'leased' || held.includes(uuid) ? [] : uuid))
+  }
+
+  private dropUnlessUsed(ticket: ReservationTicket): void {
+    this.init.scheduler.after(CLAIM_POLL_MS, () => {
+      this.line.leave(ticket)
+      this.advance()
+    })
   }
 
   private dropClaims(submitter: PeerId): void {
     const claimant = this.claimants.get(submitter)
     if (claimant === undefined) return
     this.claimants.delete(submitter)
-    claimant.stopExpiry()
-    claimant.answer(new Set(), true)
+    claimant.stopTimer()
+    claimant.resolve?.(NO_ANSWER)
     for (const ticket of claimant.tickets) this.line.leave(ticket)
   }
 
-  private advance(): void {
+  /** Lets waiting tasks know of their turn. Call this when a GPU's state has changed. */
+  advance(): void {
     const { tickets } = this.line
-    if (tickets.length === 0) return
-    const { ready } = this.line.position(this.available)
-    for (const ticket of ready) this.offers.get(ticket)?.()
-    for (const { answer } of this.claimants.values()) answer(ready, false)
-    if (!tickets.some(({ need }) => need.memoryMib > 0)) return
+    if (tickets.length + this.heldGpus.length === 0) return
+    const position = this.line.position(this.available)
+    for (const ticket of tickets) {
+      const isReady = position.ready.has(ticket)
+      if (isReady) this.offers.get(ticket)?.()
+      // An older submitter sees the free GPU in this node's record.
+      if (isReady && !ticket.isCalled && ticket.taskId === ANY_TASK) this.dropUnlessUsed(ticket)
+      ticket.isCalled = isReady || position.heldGpus.has(ticket)
+    }
+    for (const submitter of this.claimants.keys()) this.answer(submitter, position, false)
+    const before = this.heldGpus
+    this.heldGpus = [...new Set([...position.heldGpus.values()].flat())].sort()
+    if (before.join() !== this.heldGpus.join()) this.init.onChanged()
+    if (!tickets.some(({ need, gpus }) => need.memoryMib > 0 || gpus)) return
     this.stopPoll ??= this.init.scheduler.after(MEMORY_POLL_MS, () => {
       this.stopPoll = undefined
       this.advance()

@@ -37,7 +37,6 @@ import {
 } from '../../task/index.ts'
 import { ON_DEMAND_DIAL_TIMEOUT_MS } from '../transport/demand-queue.ts'
 import { AttemptExecution } from './attempt-execution.ts'
-import { createAttemptFiles } from './attempt-files.ts'
 import { AttemptInput } from './attempt-input.ts'
 import { AttemptLeases, type LeaseRenewal, NEVER_DUE } from './attempt-leases.ts'
 import type { AttemptOutput, SendOutput } from './attempt-output.ts'
@@ -48,15 +47,17 @@ import { OutputSpool } from './output-spool.ts'
 import { InMemoryAttemptOutput } from './output-window.ts'
 import { RestartSafeOutput } from './replayed-output.ts'
 import { buildSecretPatterns } from './secret-mask.ts'
+import { recoverFiles } from './steps/files-step.ts'
 import type { WorkerContext } from './worker-context.ts'
 
 /** How long start and result messages are delayed for batching while more offers are queued on this worker. */
 const BUSY_START_MS = 100
 const BUSY_RESULT_MS = 80
-const NO_FILE_PROGRESS = { files: 0, filesTotal: 0, bytes: 0, bytesTotal: 0 }
 
 /** The parts of the node that an attempt uses, and callbacks to its worker. */
 export interface AttemptContext extends WorkerContext {
+  /** Called when its command has provably ended, and results are still to be collected. */
+  readonly terminated: (attempt: WorkerAttempt) => void
   /** Called when the attempt has ended. Its result may not have reached the submitter yet. */
   readonly ended: (attempt: WorkerAttempt) => void
   /** Called when the attempt is finished and can be removed. */
@@ -141,7 +142,9 @@ export class WorkerAttempt {
     await this.spool?.recover()
     // Recover files even if the journal shows no start: the command may have written some before its start was recorded.
     const files =
-      this.task.record.state === 'new' ? undefined : await this.execution.recoverFiles(isTerminated)
+      this.task.record.state === 'new'
+        ? undefined
+        : await recoverFiles(this.context.files(), this.task.record, isTerminated)
     await this.handle({ type: 'recovered', quiet: isTerminated, outputBytes: this.output.totalBytes, files })
   }
 
@@ -223,6 +226,10 @@ export class WorkerAttempt {
 
   warnOnce(line: string, afterMs: number): void {
     this.execution.warnOnce(line, afterMs)
+  }
+
+  get activeAt(): number | undefined {
+    return this.execution.activeAt
   }
 
   reportHiddenGpus(): void {
@@ -487,10 +494,8 @@ export class WorkerAttempt {
       input,
       leases,
       watch,
-      files: createAttemptFiles(context, this.task.record, (going) =>
-        this.send({ type: 'remote_task_files', ...this.names(), ...going }),
-      ),
-      onPull: (pull) => this.send({ type: 'remote_task_files', ...this.names(), ...NO_FILE_PROGRESS, pull }),
+      onProgress: (progress) => this.send({ type: 'remote_task_files', ...this.names(), ...progress }),
+      onTerminated: () => context.terminated(this),
       onStarted: (pid) => this.handle({ type: 'started', pid, agoMs: since(this.earlier.startedAt) }),
       onEnded: (outcome) => {
         // Close an interrupted command's output only when it ends, so that nothing it prints while saving its work is dropped.

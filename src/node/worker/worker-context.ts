@@ -23,6 +23,7 @@ import type {
   TaskMountPath,
 } from '../../exec/index.ts'
 import type { AdminState } from '../../membership/index.ts'
+import type { PlacementGpu } from '../../placement/index.ts'
 import type {
   Command,
   FilesProgress,
@@ -87,8 +88,9 @@ export const NO_FUNCTIONS: FunctionExecutor = {
 export interface TaskGpuAllocator {
   /** Settles when the GPU state that `take` reads is up to date; `undefined` if there is nothing to wait for. */
   renewFor?(record: OfferRecord): Promise<void> | undefined
+  list(): readonly PlacementGpu[]
   /** Assigns devices to the attempt until `giveBack`. @returns the reason if they are unavailable, otherwise `undefined`. */
-  take(record: OfferRecord): Reason | undefined
+  take(record: OfferRecord, among: readonly PlacementGpu[]): Reason | undefined
   /** Releases the attempt's GPUs. Each then becomes free, unless it has to be withheld from other tasks. */
   giveBack(execution: ExecutionId): void
   uuidsOf?(execution: ExecutionId): readonly string[]
@@ -112,6 +114,7 @@ export function renumberRocmDevices(env: Readonly<Record<string, string>>): Read
 
 /** For a machine without GPUs. */
 export const NO_GPU_ALLOCATOR: TaskGpuAllocator = {
+  list: () => [],
   take: ({ resources }) => ((resources?.gpus ?? 0) > 0 ? 'gpu_missing' : undefined),
   giveBack: () => undefined,
   environmentOf: () => ({}),
@@ -119,6 +122,12 @@ export const NO_GPU_ALLOCATOR: TaskGpuAllocator = {
 
 /** The folders that are uploaded with commands. */
 export interface TaskFiles {
+  /** Fetches what `bring` would have to transfer, and touches no copy. @throws CodedError */
+  prefetch?(
+    record: OfferRecord,
+    report: (progress: FilesProgress) => void,
+    signal: AbortSignal,
+  ): Promise<void> | undefined
   /** Syncs the worker's copy with the submitter's folder. @returns warnings for the user about remaining differences. @throws CodedError */
   bring(
     record: OfferRecord,

@@ -7,6 +7,7 @@ import {
   CodedError,
   type ExecutionId,
   findLimitBlockers,
+  isServer,
   type LeaseId,
   LIMITS,
   type PeerId,
@@ -44,6 +45,7 @@ import type { RestartingTasks } from './restarting-tasks.ts'
 import { findSurvivingAttempts } from './surviving-attempts.ts'
 import { type AttemptContext, WorkerAttempt } from './worker-attempt.ts'
 import type { TaskFiles } from './worker-context.ts'
+import { WorkerPreparations } from './worker-preparations.ts'
 
 /** The worker's timer interval. Short enough for lease renewals, which are due after a third of a TTL of at least one second. */
 const TICK_MS = 50
@@ -59,7 +61,8 @@ const GIVEN_UP: ReadonlyMap<string, StopCause> = new Map([
   ['superseded', 'superseded'],
 ])
 
-interface WorkerInit extends Omit<AttemptContext, 'journal' | 'ended' | 'forget' | 'taskAround'> {
+interface WorkerInit
+  extends Omit<AttemptContext, 'journal' | 'terminated' | 'ended' | 'forget' | 'taskAround'> {
   readonly journal: JournalStore
   readonly scope: string
   readonly reservations: ResourceReservations
@@ -79,6 +82,7 @@ export class Worker {
   private readonly journal: OfferJournal
   private readonly context: AttemptContext
   readonly attemptTable = new AttemptTable()
+  readonly preparations: WorkerPreparations
   private readonly finished: FinishedOfferCache
   /** Offers that wait for the GPU driver or for cores, each with the messages that came after it. */
   private readonly deferred = new Map<
@@ -102,6 +106,11 @@ export class Worker {
       ...init,
       journal: this.journal,
       files: () => this.filesAfterInnerCommands(),
+      terminated: (attempt) => {
+        if (!attempt.task.record.resources?.gpus || this.attemptTable.inside(attempt).length > 0) return
+        this.closed.add(attempt)
+        this.giveBack(attempt.task.record)
+      },
       ended: (attempt) => {
         this.attemptTable.hasEnded(attempt)
         for (const one of this.attemptTable.inside(attempt)) void one.stop('task-ended')
@@ -113,6 +122,7 @@ export class Worker {
         return around === undefined || this.closed.has(around) ? undefined : around.task.record
       },
     }
+    this.preparations = new WorkerPreparations(this.context, (from) => this.mayPrepareFor(from))
     init.link.onMessage((from, message) => this.receive(from, message))
     init.transport.onPeer(({ type, peer }) => {
       if (type === 'connected') for (const attempt of this.attemptTable.of(peer)) attempt.submitterBack()
@@ -165,8 +175,7 @@ export class Worker {
     const spools = new Set(await this.init.outputs.keys())
     const attempts = open.map((record) => this.adopt(record, spools.delete(executionIdOf(record))))
     for (const { record, survivor, state } of surviving) {
-      this.init.devices.resume?.(record, state.gpus)
-      this.init.reservations.resume(record)
+      this.init.reservations.resume(record, state.gpus)
       const attempt = this.adopt(record, spools.delete(survivor.executionId))
       await attempt.resume(survivor, state)
       if (attempt.isSubmitterConnected()) attempt.submitterBack()
@@ -245,6 +254,14 @@ export class Worker {
       if (executionIdOf(attempt.task.record) === execution) void attempt.stop('gpu-yielded')
   }
 
+  /** The tasks that have printed nothing for this long. A server is meant to wait. */
+  listSilentJobs(forMs: number): readonly number[] {
+    const now = this.init.clock.now()
+    return [...this.attemptTable.live].flatMap(({ activeAt = now, task: { record } }) =>
+      now - activeAt >= forMs && !isServer(record.resources) ? record.taskId : [],
+    )
+  }
+
   warnOfHiddenGpus(execution: ExecutionId): void {
     for (const attempt of this.attemptTable.live)
       if (executionIdOf(attempt.task.record) === execution) attempt.reportHiddenGpus()
@@ -265,9 +282,10 @@ export class Worker {
     this.stage = 'stopping'
     this.stopBegun.resolve()
     this.init.reservations.stop()
-    await Promise.all(
-      Array.from(this.attemptTable.live, (one) => (keepsTasks ? one.suspendOrShutDown() : one.shutDown())),
-    )
+    await Promise.all([
+      this.preparations.stop(),
+      ...Array.from(this.attemptTable.live, (one) => (keepsTasks ? one.suspendOrShutDown() : one.shutDown())),
+    ])
     this.stage = 'stopped'
     this.cancelTick?.()
     this.cancelTick = undefined
@@ -284,6 +302,7 @@ export class Worker {
       await Promise.all(this.attemptTable.inside(attempt).map((inner) => inner.shutDown('task-ended')))
     }
     return {
+      prefetch: (...all) => files.prefetch?.(...all),
       bring: (...all) => files.bring(...all),
       inFolder: (...all) => files.inFolder(...all),
       copyOf: (...all) => files.copyOf?.(...all),
@@ -405,7 +424,7 @@ export class Worker {
       findLimitBlockers(record.resources, limitBlockers)[0] ??
       (this.isFullFor(record) || this.init.restarting?.admit(record) === false
         ? 'worker_full'
-        : (reservations.take(record) ?? devices.take(record)))
+        : reservations.take(record))
     if (lack === undefined) return void this.adopt(record).handle({ type: 'offered' })
     reservations.giveBack(executionIdOf(record))
     this.refuse(from, envelope, lack)
@@ -452,9 +471,7 @@ export class Worker {
   }
 
   private giveBack(record: OfferRecord): void {
-    const execution = executionIdOf(record)
-    this.init.devices.giveBack(execution)
-    this.init.reservations.giveBack(execution)
+    this.init.reservations.giveBack(executionIdOf(record))
   }
 
   private refuse(from: PeerId, envelope: TaskOfferEnvelope, reason: Reason): void {
@@ -501,6 +518,12 @@ export class Worker {
     if (this.runningFor(from).includes(envelope.task_id)) return 'attempt_running'
     if ((deadlineLeftMs(envelope, this.init.clock.wall()) ?? 1) <= 0) return 'timed_out'
     return this.stage === 'running' ? undefined : 'worker_full'
+  }
+
+  private mayPrepareFor(from: PeerId): boolean {
+    const { config, adminState, transport, remote, guestRefusal } = this.init
+    if (this.stage !== 'running' || config.runsNoCommands || findNewWorkBlocker(adminState())) return false
+    return from === transport.self || (remote.lends && guestRefusal?.(from) === undefined)
   }
 
   private isExecutionTaken(from: PeerId, envelope: TaskOfferEnvelope): boolean {

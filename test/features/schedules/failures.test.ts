@@ -5,6 +5,7 @@ import { LOG_FEATURES } from '../../../src/authority/index.ts'
 import { present, taskId } from '../../../src/base/index.ts'
 import { done, expel } from '../../node/support/expelling.ts'
 import { SizedMesh } from '../../node/support/sized-mesh.ts'
+import { gpu } from '../../placement/support.ts'
 import { Scene, THREE } from './scene.ts'
 
 const HOUR = 3_600_000
@@ -275,3 +276,40 @@ it('a schedule whose only machine is dead is a problem before its next run, unti
   await mesh.time.run(120_000)
   expect(problems()).toEqual([])
 })
+
+it.each(['attic', 'box'])(
+  'a run takes its turn beside a sweep while a long task has the GPU of %s',
+  async (on) => {
+    const scene = await Scene.start(THREE)
+    for (const name of ['attic', 'box']) {
+      const { gpus, node } = scene.mesh.get(name)
+      gpus.devices = [gpu(name)]
+      gpus.onChanged = () => node.gpusChanged()
+    }
+    await scene.mesh.time.run(5000)
+    const sweep = {
+      argv: ['sleep', '1000'],
+      demand: { resources: { gpus: 1 } },
+      array: { indices: [[1, 10_000] as const] },
+    }
+    for (const task of [
+      { demand: sweep.demand, argv: ['sleep', '1000000000'], on },
+      { ...sweep, on: undefined },
+    ])
+      scene.mesh.get('box').node.submitter.submit({
+        ...task,
+        cwd: undefined,
+        env: {},
+        timeoutMs: undefined,
+        attached: false,
+      })
+    await scene.add('desk', '--gpus 1 -- sleep 10')
+    await scene.untilResults(1)
+    expect(scene.results()).toEqual(['completed'])
+    expect(
+      scene.mesh.nodes
+        .flatMap(({ node }) => node.submitter.records())
+        .filter(({ state }) => state === 'failed'),
+    ).toEqual([])
+  },
+)

@@ -50,7 +50,7 @@
 typedef unsigned long long u64;
 
 /* In the order in which they are told. */
-enum fact { CAPABILITY, UTILIZATION, TEMPERATURE, THRESHOLDS, POWER, CLOCKS, ECC, RETIRED, ROWS, LIMITS, SPEEDS, ENERGY, CODERS, VRAM, REPLAYS, TENSOR, RESERVED, FACTS };
+enum fact { CAPABILITY, UTILIZATION, TEMPERATURE, THRESHOLDS, POWER, CLOCKS, ECC, RETIRED, ROWS, LIMITS, SPEEDS, ENERGY, CODERS, VRAM, REPLAYS, TENSOR, RESERVED, PEAK, FACTS };
 static const struct { const char *name; u64 usual[4]; } facts[FACTS] = {
   {"capability", {8, 9}},      /* major, minor */
   {"utilization", {0, 0}},     /* percent: kernels, memory */
@@ -69,6 +69,7 @@ static const struct { const char *name; u64 usual[4]; } facts[FACTS] = {
   {"replays", {0}},            /* over PCIe */
   {"tensor", {0}},             /* percent of the time */
   {"reserved", {0}},           /* bytes of the used memory that the driver has for itself */
+  {"peak", {0}},               /* cores, highest MHz of multiprocessors and of memory, bits of the bus */
 };
 
 struct device { char uuid[96]; u64 total, used; char name[96]; u64 facts[FACTS][4]; };
@@ -404,6 +405,19 @@ int nvmlDeviceGetMemoryInfo_v2(const struct seen *handle, u64 *memory) {
 int nvmlDeviceGetClockInfo(const struct seen *handle, unsigned kind, unsigned *mhz) {
   if (kind != 1 && kind != 2) return INVALID_ARGUMENT;
   return tell("nvmlDeviceGetClockInfo", handle, SPEEDS, kind - 1, mhz);
+}
+
+int nvmlDeviceGetNumGpuCores(const struct seen *handle, unsigned *cores) {
+  return tell("nvmlDeviceGetNumGpuCores", handle, PEAK, 0, cores);
+}
+
+int nvmlDeviceGetMaxClockInfo(const struct seen *handle, unsigned kind, unsigned *mhz) {
+  if (kind != 1 && kind != 2) return INVALID_ARGUMENT;
+  return tell("nvmlDeviceGetMaxClockInfo", handle, PEAK, kind, mhz);
+}
+
+int nvmlDeviceGetMemoryBusWidth(const struct seen *handle, unsigned *bits) {
+  return tell("nvmlDeviceGetMemoryBusWidth", handle, PEAK, 3, bits);
 }
 
 int nvmlDeviceGetTotalEnergyConsumption(const struct seen *handle, u64 *millijoules) {

@@ -78,6 +78,7 @@ describe('layers', () => {
       bindsTasks: true,
       leaseClock: 'auto',
       isScored: true,
+      gpuChoice: 'fastest',
       meshEnabled: true,
       keepsAwake: true,
       hasPrivateTasks: false,

@@ -175,7 +175,7 @@ describe('a machine with 2 GPUs', () => {
     expect(uuids).toEqual(['GPU-1', 'MIG-a', 'MIG-b'])
     // CUDA shows a program one part and nothing besides.
     expect(machine.take(1, { gpus: 2 })).toBe('gpu_missing')
-    expect(machine.take(1, { gpus: 1, min_vram_mib: 4000 })).toBeUndefined()
+    expect(machine.take(1, { gpus: 1, min_vram_mib: 4000, smallest_gpu: true })).toBeUndefined()
     expect(machine.sees(1)).toBe('MIG-a')
     machine.giveBack(1)
     machine.sample({ mig, xids: { value: [79] } }, {})
@@ -209,10 +209,10 @@ describe('a task that needs GPUs', () => {
     expect(machine.sees(1)).toBe('')
   })
 
-  it('and shares: others that share come to the same one, as far as the memory goes that each was promised', () => {
+  it('and shares the smallest: others that share come to the same one, as far as the memory goes that each was promised', () => {
     const machine = new Machine()
     machine.sample({}, {})
-    const half = { gpus: 1, min_vram_mib: 12_000, share_gpu: true }
+    const half = { gpus: 1, min_vram_mib: 12_000, share_gpu: true, smallest_gpu: true }
     for (const task of [1, 2]) expect(machine.take(task, half)).toBeUndefined()
     expect([machine.sees(1), machine.sees(2)]).toEqual(['GPU-0', 'GPU-0'])
     expect(machine.free).toEqual([576, 24_476])
@@ -229,13 +229,55 @@ describe('a task that needs GPUs', () => {
     expect([machine.sees(1), machine.sees(2)]).toEqual(['GPU-1', 'GPU-0'])
   })
 
-  it('with all memory of an empty card: refused for good, because the driver keeps a part', () => {
+  it('with all memory of an empty card: fits its nominal size, although the driver keeps a part', () => {
     const machine = new Machine()
     const [totalBytes, reservedBytes] = [24 * 2 ** 30, 322 * 2 ** 20]
     machine.sample({ memory: { value: { totalBytes, usedBytes: reservedBytes, reservedBytes } } })
-    expect(machine.take(1, { gpus: 1, min_vram_mib: 24_576 })).toBe('gpu_too_small')
+    expect(machine.take(1, { gpus: 1, min_vram_mib: 24_577 })).toBe('gpu_too_small')
     expect(machine.gpus.facts.gpus).toMatchObject([{ usableMib: 24_064 }])
-    expect(machine.take(1, { gpus: 1, min_vram_mib: 24_064 })).toBeUndefined()
+    expect(machine.take(1, { gpus: 1, min_vram_mib: 24_576 })).toBeUndefined()
+  })
+
+  it('and shares: four spread over two equal cards', () => {
+    const machine = new Machine()
+    machine.sample({}, {})
+    for (const task of [1, 2, 3, 4]) machine.take(task, { gpus: 1, min_vram_mib: 6000, share_gpu: true })
+    expect([1, 2, 3, 4].map((task) => machine.sees(task))).toEqual(['GPU-0', 'GPU-1', 'GPU-0', 'GPU-1'])
+  })
+
+  const card = (
+    name: string,
+    compute: string,
+    [cores, clock, memoryClock, bus]: [number, number, number, number],
+  ) => ({
+    name: { value: name },
+    computeCapability: { value: compute },
+    cores: { value: cores },
+    clockMhzMax: { value: clock },
+    memoryClockMhzMax: { value: memoryClock },
+    busBits: { value: bus },
+  })
+  const P40 = card('Tesla P40', '6.1', [3840, 1531, 3615, 384])
+  const RTX_3090 = card('NVIDIA GeForce RTX 3090', '8.6', [10_496, 2100, 9751, 384])
+  const RTX_3080 = {
+    ...card('NVIDIA GeForce RTX 3080', '8.6', [8704, 2100, 9501, 320]),
+    memory: memory(10_240, 0),
+  }
+
+  it.each([
+    [{ gpus: 1 }, 'GPU-3'],
+    [{ gpus: 2 }, 'GPU-0,GPU-2'],
+    [{ gpus: 3 }, 'GPU-3,GPU-1,GPU-0'],
+    [{ gpus: 1, smallest_gpu: true }, 'GPU-1'],
+    [{ gpus: 2, extra: { min_compute: '8' } }, 'GPU-3,GPU-1'],
+    [{ gpus: 1, extra: { min_compute: '8.9' } }, 'gpu_model_missing'],
+    [{ gpus: 1, extra: { gpu_model: 'p40' } }, 'GPU-0'],
+    [{ gpus: 1, extra: { gpu_model: 'A100, rtx3080' } }, 'GPU-1'],
+    [{ gpus: 1, extra: { gpu_model: 'P4' } }, 'gpu_model_missing'],
+  ])('of two P40, a 3080 and a 3090, %j gets %s', (resources, expected) => {
+    const machine = new Machine()
+    machine.sample(P40, RTX_3080, P40, RTX_3090)
+    expect(machine.take(1, resources) ?? machine.sees(1)).toBe(expected)
   })
 
   it('with more memory than is free: refused, and let in when it is', () => {

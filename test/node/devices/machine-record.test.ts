@@ -139,6 +139,7 @@ describe('the record of a machine', () => {
           state: 'foreign',
           reason: 'gpu_foreign_use',
           heldBy: long,
+          speed: 320,
           nvlinkGroup: 1,
         }),
       )

@@ -78,6 +78,7 @@ describe.each(ROLES)('on a machine with the role %s', (role) => {
 
 const TREES: { readonly [Kind in keyof typeof ROLES_BY_TREE_KIND]: TreeRequest } = {
   sent: { kind: 'sent', task: '1' },
+  ahead: { kind: 'ahead', task: '1' },
   checkpoints: { kind: 'checkpoints', task: '1' },
   held: { kind: 'held', execution: '1' },
   checkpoint: { kind: 'checkpoint', execution: '1', name: 'last' },
@@ -103,6 +104,7 @@ describe.each(ROLES)('a machine with the role %s', (role) => {
       taskFiles: { checkpointsOf: reach, isRunning: reach, requireCollected: reach, deleteResults: reach },
       keeperFiles: { offered: () => new Map() },
       findTask: reach,
+      isPreparedBy: reach,
       catchUp: reach,
       inputs: { serve: reach },
       client: { serve: async () => reach() } as unknown as FilesClient,

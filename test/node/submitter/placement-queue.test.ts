@@ -87,7 +87,7 @@ describe('5 nodes with GPUs of their own', () => {
   it('tasks land where their needs and the matrix of work types say', async () => {
     await start()
     const cases: readonly (readonly [Submission, string])[] = [
-      [submit(needing({ min_vram_mib: 20_000 }), { ms: 1 }), 'attic'],
+      [submit(needing({ min_vram_mib: 20_000, smallest_gpu: true }), { ms: 1 }), 'attic'],
       [submit(needing({ min_vram_mib: 40_000 })), 'cabin'],
       [submit(needing({}, { workType: 'training' }), { on: 'barn' }), 'barn'],
       [submit({ resources: { labels: ['gpu'] } }), 'nas'],

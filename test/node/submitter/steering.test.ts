@@ -29,7 +29,7 @@ async function enqueue(...asked: Parameters<typeof submit>) {
   return task
 }
 const steer = ({ task }: Submission, request: SteerRequest) =>
-  Promise.all([steerTask(submitter(), task.taskId, request), mesh.time.run(50)])
+  Promise.all([steerTask(mesh.scene.mesh.get('a').node, task.taskId, request), mesh.time.run(50)])
 
 test('3 nodes, the core becomes free while the submitter is down: order and holds survive', async () => {
   await enqueue('A')
@@ -49,7 +49,7 @@ test('3 nodes: a new task does not take a free core from a waiting one with a hi
   const urgent = await enqueue('B')
   await steer(urgent, { priority: 200, isHeld: true })
   await mesh.time.run(5000)
-  const released = steerTask(submitter(), urgent.task.taskId, { isHeld: false })
+  const released = steerTask(mesh.scene.mesh.get('a').node, urgent.task.taskId, { isHeld: false })
   await Promise.all([released, mesh.scene.finish(submit('C'))])
   expect(started()).toBe('ABC')
 })
@@ -84,7 +84,7 @@ test('3 nodes: a running task, a member, and passing priority 255 are refused', 
   const array = await enqueue('B', { array: { indices: [[1, 2]] }, demand: { priority: 255 } })
   const tasks = [running, ...submitter().membersOf(array.task.taskId), await enqueue('C')]
   const codes = tasks.map(({ task }) =>
-    steerTask(submitter(), task.taskId, { priority: 'next' }).catch(({ code }) => code),
+    steerTask(mesh.scene.mesh.get('a').node, task.taskId, { priority: 'next' }).catch(({ code }) => code),
   )
   expect(await Promise.all(codes)).toEqual([
     'task.not_waiting',

@@ -83,7 +83,7 @@ async function start(disk = new MemoryDisk(), create = true) {
     events: { counts: new EventCounts(), taskChanged: () => undefined, taskCancelling: () => undefined },
     leaseTtlMs: 3000,
     sleptMs: () => undefined,
-    withGpuKind: (record: unknown) => record,
+    withGpuDefaults: (record: unknown) => record,
     isRemoteOff: () => false,
     taskIds: unpredictableTaskIds,
     random: new Random(1),

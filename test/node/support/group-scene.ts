@@ -113,15 +113,15 @@ export class GroupScene {
     } as PlacementGpu
     if (name !== 'a') gpus.devices = [gpu]
     const [take, run] = [gpus.take.bind(gpus), executor.run.bind(executor)]
-    gpus.take = (record) => {
-      const lack = take(record)
+    gpus.take = (record, among) => {
+      const lack = take(record, among)
       if (lack === undefined) this.gpusTaken.add(String(record.taskId))
       return lack
     }
     executor.run = (spec, onOutput) => {
-      const { PET_NODE_RANK: rank = '0', POPULI_TASK_ID: id } = spec.env
+      const { PET_NODE_RANK: rank = '0', POPULI_TASK_ID: id, CUDA_VISIBLE_DEVICES: own } = spec.env
       const ids = spec.argv.map((_, other) => String(Number(id) - Number(rank) + other))
-      if (!ids.every((one) => this.gpusTaken.has(one))) this.early.push(`${id} on ${name}`)
+      if (own && !ids.every((one) => this.gpusTaken.has(one))) this.early.push(`${id} on ${name}`)
       this.starts.push({ at: name, env: spec.env })
       const [program = '', ...rest] = spec.argv[Number(rank)]?.split(' ') ?? []
       return run({ ...spec, argv: [program, ...rest] }, onOutput)

@@ -5,6 +5,7 @@
 
 import { taskIds } from '../../../simulations/world/incarnation.ts'
 import { MemoryDisk, openMemoryStores } from '../../../simulations/world/memory-disk.ts'
+import { VirtualGpus } from '../../../simulations/world/virtual-gpus.ts'
 import type { AuthorityCommand } from '../../../src/authority/commands.ts'
 import {
   encodeProposal,
@@ -43,7 +44,6 @@ import type { MachineResourceMeter } from '../../../src/node/worker/reservations
 import { bootstrapLog } from '../../../src/raft/index.ts'
 import type { ListableMetaStore } from '../../../src/store/index.ts'
 import { standInKeys } from './order-keys.ts'
-import { VirtualGpus } from './virtual-gpus.ts'
 import { VirtualNetwork, VirtualTransport } from './virtual-network.ts'
 import { Incarnation, VirtualTime } from './virtual-time.ts'
 
@@ -64,6 +64,8 @@ export class VirtualExecutor {
   }[] = []
   /** Programs that this machine does not have. */
   readonly lacks = new Set<string>()
+  /** Every command fails at once. */
+  isBroken = false
   /** Tells the node of an end as soon as its process can receive it. */
   tell: (work: () => void) => void = (work) => work()
   private readonly time: VirtualTime
@@ -106,6 +108,7 @@ export class VirtualExecutor {
       const error = new CodedError('exec.not_found', { command: name, where: '/bin' }).toShape()
       finish('spawn-failed', undefined, { error })
     }
+    if (this.isBroken) this.time.after(1, () => finish('exited', 1))
     if (name === 'sleep') this.time.after(Number(amount), () => finish('exited', 0))
     if (name === 'fail') this.time.after(Number(amount), () => finish('exited', 3))
     if (name === 'says') {

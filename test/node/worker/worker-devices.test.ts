@@ -1,14 +1,21 @@
 /** Devices of a worker: given before an offer is accepted, and returned when no part of the task can be on them. */
+
 import { beforeEach, describe, expect, it } from 'vitest'
 import { bootMs, type ExecutionId, type Reason } from '../../../src/base/index.ts'
 import { executionIdOf } from '../../../src/node/worker/execution-spec.ts'
 import type { TaskGpuAllocator } from '../../../src/node/worker/worker-context.ts'
+import type { PlacementGpu } from '../../../src/placement/index.ts'
 import type { OfferRecord } from '../../../src/task/index.ts'
 import { type ScriptedSubmitter, TTL_MS, WorkerWorld } from '../support/worker-world.ts'
 
 /** A machine with one GPU. */
 class OneDevice implements TaskGpuAllocator {
   holder: ExecutionId | undefined
+
+  list() {
+    const state = this.holder === undefined ? 'free' : 'leased'
+    return [{ uuid: 'GPU-1', name: 'card', memoryMib: 1, freeMib: 1, state } as PlacementGpu]
+  }
 
   take(record: OfferRecord): Reason | undefined {
     if (record.resources?.gpus !== 1) return undefined

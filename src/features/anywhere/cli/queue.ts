@@ -24,7 +24,7 @@ import {
   readShownState,
   renderTable,
 } from '../../../cli/render/index.ts'
-import type { SteerRequest, TaskView } from '../../../node/control/index.ts'
+import type { PlacementExplanationView, SteerRequest, TaskView } from '../../../node/control/index.ts'
 import { nameOfTask } from '../listing.ts'
 import { filterTasks } from './filter-tasks.ts'
 import { ignoreUnknownCallError } from './find-task.ts'
@@ -88,7 +88,30 @@ const sortInQueueOrder = (tasks: readonly TaskView[]): readonly TaskView[] =>
     (one, other) => readPriority(other) - readPriority(one) || one.createdUnixMs - other.createdUnixMs,
   )
 
-const COLUMNS: readonly Column<TaskView>[] = [
+interface Row extends TaskView {
+  readonly explanation: PlacementExplanationView | undefined
+}
+
+/** Such as `3, after desk`. */
+const formatPlace = ({ explanation: view }: Row): string | undefined =>
+  view?.ahead === undefined
+    ? undefined
+    : `${view.ahead + 1}${view.aheadFrom ? `, after ${view.aheadFrom.join(', ')}` : ''}`
+
+/** A task records one reason. Where the machines for which it waits have different ones, all are named. */
+function formatWhy({ waits, reason, explanation }: Row): string | undefined {
+  const machines =
+    explanation?.ahead === undefined
+      ? []
+      : explanation.nodes.filter(({ mayWait, reasons }) => mayWait || reasons.includes('quarantined'))
+  const byReason = [...Map.groupBy(machines, ({ reasons }) => reasons[0] ?? '')]
+  if (byReason.length < 2) return waits ?? (reason && formatReasonSentence(reason))
+  return byReason
+    .map(([code, all]) => `${all.map(({ node }) => node).join(', ')}: ${formatReasonSentence(code)}`)
+    .join('; ')
+}
+
+const COLUMNS: readonly Column<Row>[] = [
   { title: 'TASK', align: 'right', cell: ({ taskId }) => taskId },
   { title: 'NAME', cell: nameOfTask },
   { title: 'PRIORITY', align: 'right', cell: ({ priority }) => priority },
@@ -96,17 +119,36 @@ const COLUMNS: readonly Column<TaskView>[] = [
   {
     title: 'WHY',
     shrinks: true,
-    cell: ({ waits, reason }) => waits ?? (reason && formatReasonSentence(reason)),
+    cell: formatWhy,
   },
   { title: 'COMMAND', cell: ({ argv }) => quoteForShell(argv) },
 ]
 
+/** Each place costs the task's submitter a scan of its queue. */
+const PLACES_MAX = 10
+
+/** A place that cannot be asked for stays empty. */
+const readRows = (cli: Cli, tasks: readonly TaskView[]): Promise<Row[]> =>
+  Promise.all(
+    tasks.map(async (task, at) => ({
+      ...task,
+      explanation:
+        at < PLACES_MAX && task.source === undefined
+          ? await cli.client.explain(task.taskId).catch(() => undefined)
+          : undefined,
+    })),
+  )
+
 async function list(cli: Cli, options: QueueOptions, words: readonly string[]): Promise<void> {
   const tasks = sortInQueueOrder((await filterTasks(cli, options, words)).filter(isWaiting))
+  const rows = cli.json ? [] : await readRows(cli, tasks)
+  const columns = rows.some(formatPlace)
+    ? COLUMNS.toSpliced(3, 0, { title: 'PLACE', cell: formatPlace })
+    : COLUMNS
   await cli.answer(tasks, () =>
     tasks.length === 0
       ? `No task from ${options.from ?? 'this machine'} waits; --from NODE lists those of another.\n`
-      : renderTable(COLUMNS, tasks, cli.display),
+      : renderTable(columns, rows, cli.display),
   )
   await warnOfSeveralQueues(cli, tasks)
 }
@@ -161,5 +203,7 @@ async function steer(cli: Cli, taskId: TaskId, request: SteerRequest): Promise<T
 
 async function warnOfSeveralQueues(cli: Cli, waiting: readonly TaskView[]): Promise<void> {
   const keepers = [...new Set(waiting.flatMap(({ submitter }) => submitter ?? []))]
-  if (keepers.length > 1) await cli.notices.print(notice('queue.several', { keepers: keepers.join(' and ') }))
+  if (keepers.length < 2) return
+  const isOld = (await cli.client.nodes()).some(({ version = '' }) => /^0\.[1-5]\./.test(version))
+  if (isOld) await cli.notices.print(notice('queue.several', { keepers: keepers.join(' and ') }))
 }

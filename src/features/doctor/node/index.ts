@@ -26,6 +26,7 @@ import { localMacAddresses, TwoWayPeerProber } from './call-backs.ts'
 import { findFirewall } from './firewall.ts'
 import { MtuBlackHoleMonitor } from './long-messages.ts'
 import { inspectLocalMachine } from './own-machine.ts'
+import { findIdleGpuTask, listQueueProblems } from './queue-problems.ts'
 
 export function create(host: Host): FeatureParts<typeof DOCTOR_CALLS> {
   const longMessages = watchLongMessages(host)
@@ -33,8 +34,11 @@ export function create(host: Host): FeatureParts<typeof DOCTOR_CALLS> {
   return {
     handlers: { doctor: createDoctor(host) },
     losesLongMessagesTo: (peer) => longMessages.areLostTo(peer),
-    recordFields: () => (host.stores.isDiskFull?.() ? { disk_full: true } : {}),
-    problems: () => listFullDisks(host),
+    recordFields: () => ({
+      ...(host.stores.isDiskFull?.() && { disk_full: true }),
+      ...findIdleGpuTask(host),
+    }),
+    problems: () => [...listFullDisks(host), ...listQueueProblems(host)],
   }
 }
 

@@ -194,6 +194,7 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
     paths,
     lastCheckpoints,
     inputs,
+    isPreparedBy: (worker, task) => node.queue.preparations.isAskedOf(worker, task),
     keeperFiles,
     taskFiles,
     catchUp: checkpoints.catchUp,

@@ -51,6 +51,8 @@ const treeRequest = z.discriminatedUnion('kind', [
     task: id,
     ended: z.array(id).max(LIMITS.workspaceCopiesMax).optional(),
   }),
+  /** The same while the task or array waits, with the results that have arrived so far. */
+  z.object({ kind: z.literal('ahead'), task: id }),
   /** The next result that a keeper holds for the requester's folder. `after` is the id of the last result that the requester saved. */
   z.object({ kind: z.literal('pending'), workspace: id, after: id.optional() }),
   /** The results of a finished execution, stored on its worker. */
@@ -114,6 +116,7 @@ export type CopyAnswer = z.output<typeof copyAnswer>
 export const ROLES_BY_TREE_KIND = {
   /** The folder and the checkpoints that the worker of a task needs. */
   sent: EXECUTING_ROLES,
+  ahead: EXECUTING_ROLES,
   checkpoints: EXECUTING_ROLES,
   /** The results and checkpoints of a task, for its submitter. */
   held: SUBMITTING_ROLES,

@@ -34,6 +34,7 @@ interface ServedFilesInit {
   readonly inputs: Pick<TaskInputs, 'serve'>
   readonly keeperFiles: Pick<KeeperFiles, 'offered'>
   readonly taskFiles: Pick<WorkerFiles, 'checkpointsOf' | 'isRunning' | 'requireCollected' | 'deleteResults'>
+  readonly isPreparedBy: (worker: PeerId, task: string) => boolean
   /** Fetches the latest checkpoints of the previous attempt. */
   readonly catchUp: (record: TaskRecord) => Promise<void>
   /** @throws CodedError `task.unknown` */
@@ -53,6 +54,7 @@ export function serveFiles(init: ServedFilesInit): void {
     // No check is needed: only the submitter knows the id of an execution's results.
     if ('execution' in tree || 'workspace' in tree) return
     if (tree.kind === 'sent' && keeperOf(tree.task) === from) return
+    if (tree.kind === 'ahead' && init.isPreparedBy(from, tree.task)) return
     const { state, attempt, folder } = findTask(taskId(tree.task)).task.record
     const isWorker = !isFinal(state) && attempt?.peer === from && folder !== undefined
     if (!isWorker) throw new CodedError('task.ended', { taskId: tree.task })
@@ -64,6 +66,12 @@ export function serveFiles(init: ServedFilesInit): void {
     const { folder, within } = taskFiles.checkpointsOf(execution) ?? {}
     if (folder === undefined) throw new CodedError('files.forgotten', { id: execution })
     return { kind: 'path', path: join(folder, name), ...(within !== undefined && { within }) }
+  }
+  const describe = (tree: TaskTree, from: PeerId): FileTreeDescriptor => {
+    if (tree.kind === 'checkpoint') return checkpointTree(tree)
+    if (tree.kind !== 'ahead') return plain(tree, from)
+    const { folder, partOf = folder?.snapshot } = findTask(taskId(tree.task)).task.record
+    return { kind: 'sent', task: tree.task, partOf, reader: `${from} ahead` }
   }
   const serve = async (tree: FileTreeDescriptor): Promise<ServedTreeAccess> => {
     // In the copy of a command that was killed, a half-written checkpoint would look complete.
@@ -85,7 +93,7 @@ export function serveFiles(init: ServedFilesInit): void {
     const isForAttempt = tree.kind === 'sent' && keeperOf(tree.task) !== from
     const answer = isForAttempt
       ? await init.inputs.serve(taskId(tree.task), from, tree.ended)
-      : await serve(tree.kind === 'checkpoint' ? checkpointTree(tree) : plain(tree, from))
+      : await serve(describe(tree, from))
     served.set(keyOf(tree, from), answer.id)
     const opening =
       hello && (await client.call('open', { id: answer.id, hello: Buffer.from(hello).toString('base64') }))
@@ -120,7 +128,7 @@ export function serveFiles(init: ServedFilesInit): void {
 
 type TaskTree = Exclude<TreeRequest, PathRequest>
 
-function plain(tree: Exclude<TaskTree, { kind: 'checkpoint' }>, from: PeerId): FileTreeDescriptor {
+function plain(tree: Exclude<TaskTree, { kind: 'checkpoint' | 'ahead' }>, from: PeerId): FileTreeDescriptor {
   if (tree.kind === 'gathered') return { kind: 'gathered', copy: qualifyWorkspaceId(from, tree.workspace) }
   if (tree.kind === 'pending')
     return { kind: 'pending', copy: qualifyWorkspaceId(from, tree.workspace), after: tree.after }
@@ -130,4 +138,4 @@ function plain(tree: Exclude<TaskTree, { kind: 'checkpoint' }>, from: PeerId): F
 
 /** The key of a served tree. It includes the peer, so a node can release only its own trees, even after the task has ended. */
 const keyOf = (tree: TaskTree, from: PeerId): string =>
-  JSON.stringify([from, tree.kind === 'checkpoint' ? tree : plain(tree, from)])
+  JSON.stringify([from, tree.kind === 'checkpoint' || tree.kind === 'ahead' ? tree : plain(tree, from)])

@@ -26,7 +26,10 @@ printf 'populi: setup: %s\\n' "$POPULI_SETUP" >&2
 echo ${SETUP_RUNNING_MARKER} > "$POPULI_SETUP_FILE"
 sync "$POPULI_SETUP_FILE" 2>/dev/null
 [ -z "$POPULI_SETUP_REPEAT" ] || mark_start 2>/dev/null
-(cd "$POPULI_SETUP_FOLDER" && eval "$POPULI_SETUP") </dev/null >&2 || {
+(
+  [ -z "$POPULI_SETUP_NO_GPUS" ] || export CUDA_VISIBLE_DEVICES= HIP_VISIBLE_DEVICES= ROCR_VISIBLE_DEVICES=
+  cd "$POPULI_SETUP_FOLDER" && eval "$POPULI_SETUP"
+) </dev/null >&2 || {
   code=$?
   [ $code -ge 128 ] || : > "$POPULI_SETUP_FILE"
   echo "populi: the setup failed with exit code $code, so the command was not started" >&2
@@ -42,7 +45,7 @@ sync -f "$POPULI_SETUP_FOLDER" 2>/dev/null || sync 2>/dev/null
 sync "$POPULI_SETUP_FILE" 2>/dev/null
 # File times have steps of up to 10 ms, and tell the files of the setup from those of the command.
 sleep 0.02 2>/dev/null
-unset POPULI_SETUP POPULI_SETUP_REPEAT POPULI_SETUP_FOLDER POPULI_SETUP_STATE POPULI_SETUP_FILE
+unset POPULI_SETUP POPULI_SETUP_NO_GPUS POPULI_SETUP_REPEAT POPULI_SETUP_FOLDER POPULI_SETUP_STATE POPULI_SETUP_FILE
 `
 
 /** A shell drops variables with names such as `my.opt`. Their values pass it under other names, and `env` sets them for the command. */
@@ -58,7 +61,7 @@ function carryVariables(env: Command['env']): { aliases: Command['env']; script:
 export function wrapWithSetup(
   command: Command,
   folder: string,
-  { run, when }: NonNullable<UploadedFolder['setup']>,
+  { run, when, gpus }: NonNullable<UploadedFolder['setup']>,
 ): Command {
   const file = setupFileOf(folder)
   const imageId = command.env['POPULI_IMAGE_ID']
@@ -80,6 +83,7 @@ export function wrapWithSetup(
     ...command.env,
     ...aliases,
     POPULI_SETUP: run,
+    ...(gpus === false && { POPULI_SETUP_NO_GPUS: '1' }),
     POPULI_SETUP_FOLDER: folder,
     POPULI_SETUP_STATE: last === repeatState ? repeatState : state,
     ...(imageId !== undefined && last !== repeatState && { POPULI_SETUP_REPEAT: repeatState }),

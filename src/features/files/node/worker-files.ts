@@ -1,6 +1,5 @@
 /** The worker's side: receives the folders of commands, and collects their results. */
 
-import { addAbortListener } from 'node:events'
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import {
@@ -15,7 +14,14 @@ import {
   serverKeyOf,
   toCodedError,
 } from '../../../base/index.ts'
-import { executionIdOf, type Scheduler, type StopTimer, sleep, type TaskFiles } from '../../../node/index.ts'
+import {
+  executionIdOf,
+  type Scheduler,
+  type StopTimer,
+  sleep,
+  type TaskFiles,
+  untilAborted,
+} from '../../../node/index.ts'
 import {
   type Command,
   commandOf,
@@ -26,12 +32,14 @@ import {
   type ReattachState,
   type ResultSummary,
   UNCOLLECTED_RESULTS,
+  type UploadedFolder,
   uploadedFolderOf,
 } from '../../../task/index.ts'
 import { ALL_ATTEMPTS_LABEL } from '../core/index.ts'
 import { type FilesClient, type SyncedWorkspace, staysInsideFolder } from '../process/index.ts'
 import type { LastCheckpoints } from './last-checkpoints.ts'
 import { OwedResults } from './owed-results.ts'
+import { Prefetcher } from './prefetcher.ts'
 import { buildResultsId, resultsIdOf } from './results-id.ts'
 import { ensureSetupFile, wrapWithSetup } from './setup.ts'
 import { SharedCopies } from './shared-copies.ts'
@@ -80,6 +88,8 @@ interface Attempt {
   readonly checkpoint: string | undefined
   copy?: Pick<SyncedWorkspace, 'folder' | 'git' | 'keep' | 'copies'>
   stopSaving?: StopTimer
+  /** Set while the next task of its folder has to wait for its results. */
+  collecting?: Promise<unknown>
 }
 
 export class WorkerFiles implements TaskFiles {
@@ -89,10 +99,14 @@ export class WorkerFiles implements TaskFiles {
   private readonly unreleased = new Map<string, string>()
   private readonly shared: SharedCopies
   private readonly owed: OwedResults
+  private readonly prefetcher: Prefetcher
+  /** For each workspace, the copy in which a setup has run ahead. */
+  private readonly setUpCopies = new Map<string, string>()
 
   constructor(init: WorkerFilesInit) {
     this.shared = new SharedCopies({ client: init.client, scheduler: init.lastingScheduler })
     this.owed = new OwedResults(init)
+    this.prefetcher = new Prefetcher(init)
     this.init = init
   }
 
@@ -133,9 +147,19 @@ export class WorkerFiles implements TaskFiles {
     return (hasSetup ? [root, ensureSetupFile(root)] : [root]).map((path) => ({ path }))
   }
 
+  prefetch(record: OfferRecord, report: ReportProgress, signal: AbortSignal): Promise<void> {
+    const folder = {
+      id: this.prefetchIdOf(record),
+      workspace: this.workspaceOf(record),
+      name: folderOf(record).name,
+    }
+    return this.prefetcher.fetch(record, folder, report, signal)
+  }
+
   async bring(record: OfferRecord, report: ReportProgress, signal: AbortSignal): Promise<readonly string[]> {
     const { scheduler, logger, transport } = this.init
     await this.untilAlone(record, signal)
+    if (record.resources?.gpus || record.isPreparation) await this.followEarlierTasks(record, signal)
     let changes = 0
     let diskFailedAt: number | undefined
     let heardAt = scheduler.now()
@@ -173,6 +197,18 @@ export class WorkerFiles implements TaskFiles {
     }
   }
 
+  /** A task can get the GPUs of one whose results are still being collected, and has to see those (promise P12). */
+  private async followEarlierTasks(record: OfferRecord, signal: AbortSignal): Promise<void> {
+    const workspace = this.workspaceOf(record)
+    const earlier = [...this.attempts.values()].filter((one) => one.workspace === workspace)
+    await untilAborted(Promise.allSettled(earlier.map(({ collecting }) => collecting)), signal)
+    const copy = this.setUpCopies.get(workspace)
+    this.setUpCopies.delete(workspace)
+    // Any other copy runs the setup again.
+    if (copy !== undefined && !isServer(record.resources))
+      await this.claim(record, copy).catch(() => undefined)
+  }
+
   /** The key of a server. Another machine's data may stay for ever only if that is an admin. */
   private serverOf({ submitter, resources }: OfferRecord): string | undefined {
     return this.init.isAdmin?.(submitter) ? serverKeyOf(resources) : undefined
@@ -192,7 +228,29 @@ export class WorkerFiles implements TaskFiles {
     this.reserve(record)
   }
 
-  async collect(
+  collect(...[record, end, signal]: Parameters<TaskFiles['collect']>): Promise<Outcome['files']> {
+    const attempt = this.attempts.get(executionIdOf(record))
+    const collecting = record.isPreparation
+      ? this.finishSetup(record)
+      : this.collectResults(record, end, signal)
+    if (attempt && (record.resources?.gpus || record.isPreparation)) attempt.collecting = collecting
+    return collecting
+  }
+
+  /** A setup that has made results runs again in the attempt, which delivers them. */
+  private async finishSetup(record: OfferRecord): Promise<undefined> {
+    const { workspace, results: execution, copy } = this.reserve(record)
+    try {
+      await this.init.client.call('collect', { execution, isEarlySetup: true })
+      if (copy === undefined) return
+      if (this.setUpCopies.size >= LIMITS.workerPreparationsMax) this.setUpCopies.clear()
+      this.setUpCopies.set(workspace, copy.folder)
+    } finally {
+      await this.init.client.call('deleteResults', { execution }).finally(() => this.forget(record))
+    }
+  }
+
+  private async collectResults(
     record: OfferRecord,
     end: Parameters<TaskFiles['collect']>[1],
     signal: AbortSignal,
@@ -341,7 +399,7 @@ export class WorkerFiles implements TaskFiles {
     signal: AbortSignal,
   ): Promise<readonly string[]> {
     const { client } = this.init
-    const { name, checkpoint, shared } = present(record.work && uploadedFolderOf(record.work), 'the folder')
+    const { name, checkpoint, shared } = folderOf(record)
     const { workspace: id, results } = this.reserve(record)
     const filled = await this.shared.enter(record, signal, async () => {
       const kept =
@@ -351,7 +409,10 @@ export class WorkerFiles implements TaskFiles {
       const ended = [...this.unreleased].flatMap(([execution, origin]) =>
         origin === originOf(record) ? execution : [],
       )
-      const tree = { kind: 'sent', task: String(record.taskId), ended } as const
+      const task = String(record.taskId)
+      const tree = record.isPreparation
+        ? ({ kind: 'ahead', task } as const)
+        : ({ kind: 'sent', task, ended } as const)
       // With checkpoints, the hello depends on the answer, which names the attempt that is resumed.
       const copyRequest = { workspace: id, name, execution: results, server: this.serverOf(record) }
       const greeting = checkpoint === undefined && (await client.call('greet', copyRequest))
@@ -368,6 +429,7 @@ export class WorkerFiles implements TaskFiles {
         ...copyRequest,
         from,
         isMember,
+        prefetched: this.prefetchIdOf(record),
         resumes,
         syncsLater,
         startsLater: checkpoint !== undefined,
@@ -421,20 +483,26 @@ export class WorkerFiles implements TaskFiles {
     return this.shared.hasMembers(record) || (await this.init.client.call('claim', request))
   }
 
-  /** Protects the task's workspace from eviction. */
-  private reserve(record: OfferRecord): Attempt {
-    const { workspace, owner, checkpoint } = present(
-      record.work && uploadedFolderOf(record.work),
-      'the folder',
-    )
+  private workspaceOf(record: OfferRecord): string {
+    const { workspace, owner } = folderOf(record)
     // Trust `owner` only from an admin: only keepers submit on behalf of another machine, and keepers are admins.
-    const id = qualifyWorkspaceId(
+    return qualifyWorkspaceId(
       owner && this.init.isAdmin?.(record.submitter) ? owner : record.submitter,
       workspace,
     )
+  }
+
+  /** A keeper and the folder's owner can each have a task prepared. */
+  private prefetchIdOf(record: OfferRecord): string {
+    return `${this.workspaceOf(record)}-from-${ownerMark(record.submitter)}`
+  }
+
+  /** Protects the task's workspace from eviction. */
+  private reserve(record: OfferRecord): Attempt {
+    const { checkpoint } = folderOf(record)
     const attempt = this.attempts.get(executionIdOf(record)) ?? {
       results: resultsIdOf(record, record),
-      workspace: id,
+      workspace: this.workspaceOf(record),
       server: this.serverOf(record),
       isConfined: this.init.isAdmin?.(record.submitter) === false,
       checkpoint,
@@ -451,18 +519,14 @@ export class WorkerFiles implements TaskFiles {
   }
 }
 
+const folderOf = ({ work }: OfferRecord): UploadedFolder =>
+  present(work && uploadedFolderOf(work), 'the folder')
+
 const isArrayMember = ({ work }: OfferRecord): boolean =>
   (work && commandOf(work))?.env['POPULI_ARRAY_INDEX'] !== undefined
 
 const originOf = ({ submitter, work }: OfferRecord): string =>
   `${submitter} ${work && uploadedFolderOf(work)?.workspace}`
-
-/** Awaits `asking`, but rejects as soon as `signal` aborts. A submitter that is waiting for other results must not delay a cancellation. */
-async function untilAborted<Value>(asking: Promise<Value>, signal: AbortSignal): Promise<Value> {
-  const aborted = Promise.withResolvers<never>()
-  using _listener = addAbortListener(signal, () => aborted.reject(signal.reason))
-  return await Promise.race([asking, aborted.promise])
-}
 
 /** Prefixes the workspace id with its submitter, because two machines may have a folder of the same name. */
 export const qualifyWorkspaceId = (submitter: PeerId, workspace: string): string =>

@@ -6,6 +6,7 @@ import { recordRefs } from './copies/commits.ts'
 import { CopyBaselines } from './copies/copy-baselines.ts'
 import { CopyTrees } from './copies/copy-trees.ts'
 import { HeldResults } from './copies/held-results.ts'
+import { PrefetchedFiles } from './copies/prefetched-files.ts'
 import { RecentResults } from './copies/recent-results.ts'
 import { hasFiles, sizeOnDisk, TaskFileStorage } from './copies/task-file-storage.ts'
 import { WorkerCopies } from './copies/worker-copies.ts'
@@ -64,6 +65,7 @@ export class FilesOperationRunner {
   private readonly collection: ResultCollection
   private readonly trees: CopyTrees
   private readonly copies: WorkerCopies
+  private readonly prefetched: PrefetchedFiles
   private readonly keeperCopies: KeeperCopies
   private readonly downloads: Downloads
   private readonly kept: TaskFileStorage
@@ -97,11 +99,14 @@ export class FilesOperationRunner {
     open: ({ id, hello }) => this.server.open(id, Buffer.from(hello, 'base64'))?.toString('base64') ?? null,
     greet: (request) => Buffer.from(this.copies.greet(request)).toString('base64'),
     stopServing: ({ id }) => this.stopServing(id),
+    prefetch: (request, running) => this.prefetched.fetch(request, running),
     fill: (request, running) =>
-      this.copies.fill(request, running).then((filled) => {
-        keepDiskReserve(this.folder)
-        return filled
-      }),
+      this.copies
+        .fill(request, running, this.prefetched.open(request.prefetched, request.name))
+        .then((filled) => {
+          keepDiskReserve(this.folder)
+          return filled
+        }),
     updateKeeperCopy: (request, running) => this.keeperCopies.update(request, running),
     bringGathered: (request, running) => downloadGatheredResults(this.downloads, request, running),
     recordDownloaded: (request) => this.keeperCopies.recordDownloaded(request),
@@ -163,7 +168,8 @@ export class FilesOperationRunner {
     this.copies = new WorkerCopies(this.workspaces, baselines, held, recent)
     this.collection = new ResultCollection(this.workspaces, baselines, held, recent)
     this.trees = new CopyTrees(this.workspaces, baselines, held)
-    this.kept = new TaskFileStorage(folder, this.workspaces, held)
+    this.prefetched = new PrefetchedFiles(join(folder, 'prefetched'), this.workspaces, baselines, held)
+    this.kept = new TaskFileStorage(folder, this.workspaces, held, this.prefetched)
     this.keeperCopies = new KeeperCopies(folder, this.store.placed)
     this.checkpoints = new Checkpoints(join(folder, 'checkpoints'))
     this.downloads = new Downloads(this.store, this.folders, this.checkpoints, held)

@@ -247,6 +247,17 @@ export const FILES_PROCESS_OPERATIONS = {
     result: z.string(),
   },
   stopServing: { request: z.strictObject({ id: z.string() }), result: z.null() },
+  /** Fetches the files of a waiting task that no copy of `workspace` has, unless they exceed `bytesMax` or their share of the disk. */
+  prefetch: {
+    request: z.strictObject({
+      id: z.string(),
+      workspace: z.string(),
+      name: z.string(),
+      from: sourceSchema,
+      bytesMax: z.number().optional(),
+    }),
+    result: z.strictObject({ missingBytes: z.number() }),
+  },
   /** Updates a workspace to match the tree that the submitter serves. It can be repeated after `release`. */
   fill: {
     request: z.strictObject({
@@ -255,6 +266,8 @@ export const FILES_PROCESS_OPERATIONS = {
       execution: z.string(),
       from: sourceSchema,
       isMember: z.boolean().optional(),
+      /** The `id` of a `prefetch` whose files are used. */
+      prefetched: z.string().optional(),
       /** The key of a server, whose data an update leaves in place. */
       server: z.string().optional(),
       syncsLater,
@@ -369,6 +382,8 @@ export const FILES_PROCESS_OPERATIONS = {
       hasCheckpoints: z.boolean().optional(),
       /** The machine may have lost its power while the command ran. */
       isInterrupted: z.boolean().optional(),
+      /** Only a setup has run, ahead of its task. Nobody takes its results. */
+      isEarlySetup: z.boolean().optional(),
       /** The checkpoint folder of a command that ended after TERM and needed no KILL. */
       saving: z.strictObject({ below: z.string(), termUnixMs: count }).optional(),
     }),

@@ -46,8 +46,8 @@ export function summarizeTasksAfterAbsence(
 const isOnItsWay = ({ state }: TaskRecord): boolean =>
   !isFinal(state) && state !== 'running' && state !== 'queued'
 
-const isRepeated = ({ starts, retries, demand }: TaskRecord): boolean =>
-  !isServer(demand.resources) && starts > 1 + (retries?.failedOn.length ?? 0)
+const isRepeated = ({ starts, retries, demand, group }: TaskRecord): boolean =>
+  !isServer(demand.resources) && starts > (group?.size ?? 1) + (retries?.failedOn.length ?? 0)
 
 /** Describes what the mesh did wrong with a task: started it twice, lost it, or left it stuck. A command's own failure does not count. */
 function problemOf(task: TaskRecord): readonly string[] {

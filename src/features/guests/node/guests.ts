@@ -319,7 +319,9 @@ export class GuestSandboxManager {
   }
 
   private running(): readonly OfferRecord[] {
-    return [...this.host.node.worker.attemptTable.live].map(({ task }) => task.record)
+    const { attemptTable, preparations } = this.host.node.worker
+    // A preparation can run a setup.
+    return [...Array.from(attemptTable.live, ({ task }) => task.record), ...preparations.underWay]
   }
 }
 

@@ -126,10 +126,18 @@ export class KeeperHandOverSender {
       ...(isStale && { waits: `${cancel}last known state: its keeper ${name} is out of reach` }),
       ...(isAwaitingKeeperReply(entry) && {
         needsThisNode: 'waits_here',
-        waits: `${cancel}is being handed over to ${name}${away}`,
+        waits: `${cancel}is being handed over to ${name}${away || this.describeUploadBefore(entry)}`,
       }),
       ...(view.folder && moved && { folder: { ...view.folder, moved } }),
     }
+  }
+
+  private describeUploadBefore({ taskId, keeper }: HandOverRecord): string {
+    const [first] =
+      [...this.moved].find(
+        ([id, { way }]) => way === 'out' && this.get(id)?.offer && this.get(id)?.keeper.peer === keeper.peer,
+      ) ?? []
+    return first === undefined || first === taskId ? '' : `, after the upload of task ${first}`
   }
 
   /** Resolves when the record is on disk. */

@@ -10,7 +10,7 @@ export function create(host: Host): FeatureParts {
   const transfers = (): FileTransfers => present(host.use(filesFeature), 'the feature files').transfers
   const senders = new Map<ExecutionId, LiveSender>()
   const start = (record: OfferRecord): void => {
-    if (listLivePaths(record.resources).length > 0)
+    if (listLivePaths(record.resources).length > 0 && !record.isPreparation)
       senders.set(executionIdOf(stop(record)), new LiveSender(host, transfers(), record))
   }
   const stop = (record: OfferRecord): OfferRecord => {

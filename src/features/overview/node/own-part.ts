@@ -19,7 +19,12 @@ interface OwnFacts {
   /** Tasks that were submitted here, the oldest first. */
   readonly tasks: readonly TaskRecord[]
   /** The placement plans of the first waiting tasks, in queue order. */
-  readonly waiting: readonly { readonly taskId: string; readonly plan: PlacementPlan }[]
+  readonly waiting: readonly {
+    readonly taskId: string
+    readonly plan: PlacementPlan
+    readonly prepared?: readonly { readonly peer: PeerId; readonly text: string }[]
+    readonly place?: { readonly ahead: number | undefined }
+  }[]
   /** The tasks that run here for other machines. */
   readonly guests: readonly OfferRecord[]
   readonly nameOf: (peer: PeerId) => string
@@ -80,7 +85,7 @@ const endedOf = ({ tasks, now }: OwnFacts): readonly TaskRecord[] =>
 function reportTask(record: TaskRecord, { waiting, now }: OwnFacts): ReportedTask {
   const { taskId, name, work, state, attempt, reason, createdUnixMs, history, outcome } = record
   const turn = waiting.findIndex((one) => one.taskId === taskId)
-  const plan = waiting[turn]?.plan
+  const { plan, prepared = [] } = waiting[turn] ?? {}
   // Find when the task first entered this state. A submitter records the same state again after it has been offline.
   const entered = history.find((change) => change.state === state && change.leaseId === attempt?.leaseId)
   // A task that is back in the queue has not waited while it ran.
@@ -95,25 +100,37 @@ function reportTask(record: TaskRecord, { waiting, now }: OwnFacts): ReportedTas
     ...(record.typedOn && { typedOn: record.typedOn }),
     ...(record.schedule && { schedule: record.schedule.name }),
     name: name ?? defaultTaskNameOf(work),
-    // Errors are omitted, because they may quote the command.
-    now: describeTaskState({
-      ...record,
-      error: undefined,
-      outcome: outcome && { ...outcome, error: undefined },
-    }),
-    waits: plan && { ahead: turn, places: placesOf(plan) },
+    // Errors are omitted, because they may quote the command. So are further lines, which quote a setup.
+    now: describeTaskState(
+      {
+        ...record,
+        error: undefined,
+        outcome: outcome && { ...outcome, error: undefined },
+      },
+      prepared.map(({ text }) => text),
+    ).replace(/\n.*/s, ''),
+    waits: plan && {
+      ahead: waiting[turn]?.place?.ahead ?? turn,
+      places: reason === 'preparing' ? [] : placesOf(plan, prepared),
+    },
     createdAgoMs: age(createdUnixMs, now),
     inStateMs: age(since?.atUnixMs ?? createdUnixMs, now),
   }
 }
 
 /** The nodes that may become eligible for the task, those with the fewest unmet conditions first. */
-const placesOf = ({ verdicts }: PlacementPlan) =>
+const placesOf = (
+  { verdicts }: PlacementPlan,
+  prepared: NonNullable<OwnFacts['waiting'][number]['prepared']>,
+) =>
   verdicts
     .filter(({ eligible, reasons }) => !eligible && reasons.every(isTransientReason))
     .toSorted((one, other) => one.conditions.length - other.conditions.length)
     .slice(0, LIMITS.overviewPlacesMax)
-    .map(({ nodeId: node, conditions }) => ({ node, conditions }))
+    .map(({ nodeId: node, peer, conditions }) => ({
+      node,
+      conditions: [...conditions, ...prepared.flatMap((one) => (one.peer === peer ? one.text : []))],
+    }))
 
 /** Never negative, even if the wall clock was set back. */
 const age = (at: UnixMs, now: UnixMs): number => Math.max(0, Math.round(now - at))

@@ -23,6 +23,9 @@ export function deriveRunTaskId(schedule: string, dueUnixMs: number): TaskId {
   return taskId(String(hash.readUIntBE(0, 6) + 1))
 }
 
+/** The id under which a run queues for GPUs until it has a machine and a task. */
+export const derivePlaceholderId = (schedule: string): TaskId => deriveRunTaskId(schedule, 0)
+
 export const truncateRunReason = (text: string): string =>
   text.slice(0, LIMITS.scheduleWhyCharsMax).toWellFormed()
 

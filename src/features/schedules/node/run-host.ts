@@ -11,7 +11,7 @@ import { buildBatchTaskFields, buildTaskWork, type Submission } from '../../../n
 import { peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
 import { hasSecrets, isRestartForbidden, type TaskRecord } from '../../../task/index.ts'
-import { deriveRunTaskId, startDeadlineOf, truncateRunReason } from './due-times.ts'
+import { derivePlaceholderId, deriveRunTaskId, startDeadlineOf, truncateRunReason } from './due-times.ts'
 import type { ScheduleContext } from './schedule-context.ts'
 import { listMissingLocalSecrets, QUERY_MISSING_SECRETS } from './schedule-secrets.ts'
 import { hasValidScheduleSignature, parseScheduleSettings } from './schedule-text.ts'
@@ -61,7 +61,7 @@ export class ScheduleRunHost {
   constructor(context: ScheduleContext, own: () => PinnedSchedules) {
     this.own = own
     this.context = context
-    context.node.rpc.handle(START_OR_POLL_RUN, (request) => this.answer(request))
+    context.node.rpc.handle(START_OR_POLL_RUN, (request, from) => this.answer(request, from))
     context.node.rpc.handle(QUERY_MISSING_SECRETS, ({ names }) => ({
       names: listMissingLocalSecrets(context, names),
     }))
@@ -100,7 +100,7 @@ export class ScheduleRunHost {
     )
   }
 
-  private async answer(request: HostRunRequest): Promise<HostRunResponse> {
+  private async answer(request: HostRunRequest, leader: PeerId): Promise<HostRunResponse> {
     const { name, cancels, dueUnixMs } = request
     const known = this.context.node.submitter.get(taskId(request.taskId))
     if (known === undefined && cancels) return { type: 'ended', result: { state: 'cancelled' } }
@@ -108,7 +108,7 @@ export class ScheduleRunHost {
       return { type: 'ended', result: { state: 'missed', why: 'its machine has run a later due time' } }
     const isBusy = this.own().has(name) ? this.isBusy(name) : this.hasBoundRun(name)
     if (known === undefined && isBusy) return { type: 'unfinished' }
-    const submission = known ?? this.submit(request, false)
+    const submission = known ?? this.submit(request, leader)
     if (submission.task.record.schedule?.name !== name) throw new CodedError('schedule.changed', { name })
     if (cancels) submission.cancel()
     if (!submission.isEnded) return { type: 'unfinished' }
@@ -116,8 +116,9 @@ export class ScheduleRunHost {
     return buildHostRunResponse(submission.task.record)
   }
 
-  /** @param isOwn whether this machine begins the run without a leader. @throws CodedError */
-  submit(request: Omit<HostRunRequest, 'cancels'>, isOwn: boolean): Submission {
+  /** @param leader missing if this machine begins the run without one. @throws CodedError */
+  submit(request: Omit<HostRunRequest, 'cancels'>, leader?: PeerId): Submission {
+    const isOwn = leader === undefined
     const { name, text, dueUnixMs, taskId: id, version = 1 } = request
     const { node, self, keys } = this.context
     const on = this.context.registry.nameOf(self)
@@ -129,6 +130,10 @@ export class ScheduleRunHost {
     // A pinned schedule needs no lease: no other machine gets one of its runs until this machine has reported its own runs.
     const mayBind = this.own().has(name) && settings.on !== undefined
     const atUnixMs = unixMs(dueUnixMs)
+    node.reservations.passPlace(
+      { submitter: leader ?? self, taskId: Number(derivePlaceholderId(name)) },
+      { submitter: self, taskId: Number(id) },
+    )
     const submission = node.submitter.submitWork({
       work: buildTaskWork({
         ...settings,

@@ -11,6 +11,8 @@ import {
   machinesToWake,
   planPlacement,
 } from '../../../placement/index.ts'
+import { readShare, readTaskPriority } from '../../../task/index.ts'
+import { derivePlaceholderId } from './due-times.ts'
 import type { ScheduleContext } from './schedule-context.ts'
 import { parseSignedSchedule, type ScheduleSettings } from './schedule-text.ts'
 
@@ -28,11 +30,12 @@ function placementInputOf(
   const { on, demand = {}, policy } = settings
   // A run without `--on` counts as movable, because the leader places it again when its machine is lost.
   const fallback = on === undefined ? 'local' : 'none'
-  const about = { taskId: taskIds.newTaskId(), on, demand, fallback, work: buildTaskWork(settings) } as const
-  const task = node.queue.applyFilters(buildPlacementTask(node.queue.withGpuKind(about)))
+  const taskId = demand.resources?.gpus ? derivePlaceholderId(name) : taskIds.newTaskId()
+  const about = { taskId, on, demand, fallback, work: buildTaskWork(settings) } as const
+  const task = node.queue.applyFilters(buildPlacementTask(node.queue.withGpuDefaults(about)))
   // The run is placed as if the schedule's author had submitted it, so this machine is treated as a remote candidate.
   const surface = config.provider === undefined ? 'lan' : 'cloud'
-  const candidates = node.queue.members().map(
+  const candidates = (task.resources.gpus ? node.queue.candidates() : node.queue.members()).map(
     (one): Candidate => ({
       ...one,
       ...(one.self && { surface }),
@@ -53,23 +56,36 @@ function onlyByName(node: ScheduleContext['node'], name: string, one: Candidate)
   return last?.place?.peer === one.peer ? undefined : one.onlyByName
 }
 
-/**
- * Chooses the machine for a run, preferring lenders without `--lending=last`. The leader is the last choice among them: if it fails, its
- * run cannot restart until the lease expires.
- */
+/** Chooses the machine for a run. Meanwhile the run queues for GPUs at all machines, and then keeps its place at the chosen one. */
 export function placeScheduleRun(context: ScheduleContext, wish: RunToPlace): RunAssignment | undefined {
   const [task, candidates, policy] = placementInputOf(context, wish)
+  const peer = chooseMachine(task, candidates, policy)
+  if (!task.resources.gpus) return peer && { peer, taskId: task.id }
+  const { demand = {} } = wish.settings
+  const session = readShare({ demand, schedule: wish })
+  context.node.queue.keepPlaceFor(
+    { task, session, priority: readTaskPriority({ demand }), waitedMs: 0, exclude: policy.exclude },
+    candidates.filter((one) => one.peer === (peer ?? one.peer)),
+    policy,
+  )
+  return peer && { peer, taskId: context.taskIds.newTaskId() }
+}
+
+/**
+ * Prefers lenders without `--lending=last`. The leader is the last choice among them: if it fails, its
+ * run cannot restart until the lease expires.
+ */
+function chooseMachine(...[task, candidates, policy]: Parameters<typeof planPlacement>): PeerId | undefined {
   const reluctant = candidates.flatMap(({ peer, remoteExecute, lending }) =>
     remoteExecute && lending !== 'last' ? [] : [peer],
   )
   for (const exclude of [new Set([...policy.exclude, ...reluctant]), policy.exclude]) {
     const choice = choosePlacement(task, candidates, { ...policy, exclude })
-    if (choice.surface !== 'none') return { peer: choice.peer, taskId: task.id }
+    if (choice.surface !== 'none') return choice.peer
   }
-  // If a suitable machine is merely busy, the run queues on that machine.
+  // A run that lacks only cores or memory queues on one machine.
   const busy = findNearestBusyNode(choosePlacement(task, candidates, policy))
-  const peer = candidates.find(({ nodeId }) => nodeId === busy)?.peer
-  return peer && { peer, taskId: task.id }
+  return candidates.find(({ nodeId, gpuLine }) => nodeId === busy && gpuLine === undefined)?.peer
 }
 
 /** Wakes a sleeping machine that would take the run. */

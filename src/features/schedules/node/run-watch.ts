@@ -14,7 +14,7 @@ import {
 } from '../../../authority/index.ts'
 import { CodedError, LIMITS, neverRestarts, type PeerId, type TaskId } from '../../../base/index.ts'
 import { RESTART_FORBIDDEN } from '../../../task/index.ts'
-import { startDeadlineOf, truncateRunReason } from './due-times.ts'
+import { derivePlaceholderId, startDeadlineOf, truncateRunReason } from './due-times.ts'
 import { type HostRunRequest, type HostRunResponse, START_OR_POLL_RUN } from './run-host.ts'
 import { explainRunPlacement, findAuthorGoneError, placeScheduleRun } from './run-placement.ts'
 import type { ScheduleContext } from './schedule-context.ts'
@@ -118,6 +118,7 @@ export class ScheduleRunMonitor {
     try {
       const answer = await node.rpc.request(peer, START_OR_POLL_RUN, question, REQUEST_TIMEOUT_MS)
       this.silentSince = undefined
+      if (answer.type !== 'given-up') node.queue.claims.setPlaceholder(derivePlaceholderId(name), [])
       return answer
     } catch (thrown) {
       if (!(thrown instanceof CodedError)) throw thrown

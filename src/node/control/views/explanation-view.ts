@@ -7,15 +7,27 @@ const verdictSchema = z.lazy(() =>
   z.object({
     node: nodeIdField,
     eligible: z.boolean(),
+    /** True if the node is rejected only for now. */
+    mayWait: optional(z.boolean()),
     /** The reason codes behind the verdict (docs/reference/reasons.md). */
     reasons: list(text),
     /** For each reason why the node is rejected, a description of what must change for it to take the task. */
     conditions: list(text),
     /** Penalty points of an eligible node; lower is better. One point equals one running task. */
-    score: absent(z.object({ load: number, link: number, fit: number, owner: number })),
+    score: absent(
+      z.object({ load: number, link: number, fit: number, owner: number, speed: optional(number) }),
+    ),
   }),
 )
 export type NodeVerdictView = z.infer<typeof verdictSchema>
+
+const placeSchema = z.object({
+  /** The number of tasks ahead in the queue. Absent if the task is not queued. */
+  ahead: absent(number),
+  /** The machines and sessions of those that other submitters have queued. Only the first few tasks of each are counted. */
+  aheadFrom: optional(list(text)),
+})
+export type QueuePlace = z.infer<typeof placeSchema>
 
 export const placementExplanationSchema = z.object({
   /** The task's status and its cause, in one sentence. Absent when no task was submitted. */
@@ -27,8 +39,7 @@ export const placementExplanationSchema = z.object({
       leftOut: list(leftOutSchema),
     }),
   ),
-  /** The number of tasks ahead in the queue. Absent if the task is not queued. */
-  ahead: absent(number),
+  ...placeSchema.shape,
   /** The kind of connection to the node that would get the task now, or `none` if no node would. */
   surface: z.enum(['local', 'lan', 'overlay', 'cloud', 'none']),
   node: absent(nodeIdField),

@@ -28,7 +28,9 @@ export const gpuSchema = z.object({
   memoryMib: count,
   /** The most memory that a task can be promised. Absent if the driver does not tell its own reserve. */
   usableMib: count.optional(),
-  /** True if the GPU draws, and its machine has a larger one. Tasks get it last. */
+  /** An estimate that compares GPUs: an RTX 4090 has about 320. Absent for nodes before version 0.6. */
+  speed: count.optional(),
+  /** True if the GPU draws, and its machine has a larger one. */
   isScreenCard: z.boolean().optional(),
   /** The memory that a new task may use. */
   freeMib: count,

@@ -66,7 +66,10 @@ const sentFolderSchema = z.object({
 })
 
 /** Progress of an image pull on the worker. `line` is the container engine's latest output line. */
-const pullSchema = z.object({ image: text, engine: text, line: text })
+/** The worker that prepares a task which still waits. */
+const preparer = { node: optional(nodeIdField) }
+
+const pullSchema = z.object({ image: text, engine: text, line: text, ...preparer })
 
 /** Progress of a file transfer: `out` is the upload to the worker, `home` the download of results. */
 const filesMovedSchema = z.object({
@@ -74,6 +77,7 @@ const filesMovedSchema = z.object({
   ...filesCount,
   filesTotal: count,
   bytesTotal: count,
+  ...preparer,
 })
 export type FileTransferProgress = z.infer<typeof filesMovedSchema>
 
@@ -434,7 +438,13 @@ export const runRequestSchema = z.object({
       /** The subfolder to use as the working directory. Defaults to the folder itself. */
       inside: optional(withoutNul.min(1)),
       /** A shell command that prepares the worker's copy. It reruns when the command or one of the `when` files has changed. */
-      setup: optional(z.object({ run: withoutNul.min(1), when: z.array(withoutNul).readonly() })),
+      setup: optional(
+        z.object({
+          run: withoutNul.min(1),
+          when: z.array(withoutNul).readonly(),
+          gpus: optional(z.boolean()),
+        }),
+      ),
       /** The path within the folder where the command writes its checkpoints. */
       checkpoint: optional(withoutNul.min(1)),
       /** Whether files that the command deletes are deleted here as well. */

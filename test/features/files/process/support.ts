@@ -99,7 +99,17 @@ export class Pair {
   ): Promise<SyncedWorkspace> {
     const request = { workspace: this.id, name: 'project', execution: this.execution(execution), from }
     await this.target.call('release', { execution: request.execution })
-    return this.target.call('fill', request, { report, signal })
+    return this.target.call('fill', { ...request, prefetched: `${this.id}-ahead` }, { report, signal })
+  }
+
+  prefetch(from: TransferSource, bytesMax?: number): Promise<FilesOpResult<'prefetch'>> {
+    return this.target.call('prefetch', {
+      id: `${this.id}-ahead`,
+      workspace: this.id,
+      name: 'project',
+      from,
+      bytesMax,
+    })
   }
 
   collect(execution = 'first'): Promise<FilesOpResult<'collect'>> {

@@ -3,7 +3,9 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { DAY_MS, LIMITS } from '../../../../src/base/index.ts'
+import { CopyBaselines } from '../../../../src/features/files/process/copies/copy-baselines.ts'
 import { HeldResults } from '../../../../src/features/files/process/copies/held-results.ts'
+import { PrefetchedFiles } from '../../../../src/features/files/process/copies/prefetched-files.ts'
 import { TaskFileStorage } from '../../../../src/features/files/process/copies/task-file-storage.ts'
 import { Workspaces } from '../../../../src/features/files/process/copies/workspaces.ts'
 
@@ -14,7 +16,13 @@ let kept: TaskFileStorage
 beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), 'populi-kept-'))
   held = new HeldResults(join(folder, 'held'))
-  kept = new TaskFileStorage(folder, new Workspaces(join(folder, 'workspaces')), held)
+  const workspaces = new Workspaces(join(folder, 'workspaces'))
+  kept = new TaskFileStorage(
+    folder,
+    workspaces,
+    held,
+    new PrefetchedFiles(join(folder, 'prefetched'), workspaces, new CopyBaselines(folder), held),
+  )
 })
 
 afterEach(() => rmSync(folder, { recursive: true }))

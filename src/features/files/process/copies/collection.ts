@@ -31,7 +31,7 @@ import type { HeldResults } from './held-results.ts'
 import { trimLostAppends } from './lost-appends.ts'
 import type { RecentResults } from './recent-results.ts'
 import { LOG_FILE_PATTERN } from './resumed-files.ts'
-import { discardInterruptedSetup, recordWhatSetupMade } from './setup-record.ts'
+import { discardInterruptedSetup, interruptSetupWithResults, recordWhatSetupMade } from './setup-record.ts'
 import { folderIdOf, type Workspace, type Workspaces } from './workspaces.ts'
 
 type Request = FilesOpRequest<'collect'>
@@ -133,12 +133,13 @@ export class ResultCollection {
 
   private async hold(
     workspace: Workspace,
-    { execution, hasExited, saving, isInterrupted }: Request,
+    { execution, hasExited, saving, isInterrupted, isEarlySetup }: Request,
   ): Promise<StoredFileTree> {
     const folder = this.held.treeFolderOf(execution)
     const { commits, stays: unbundled = [] } = await bundleCommits(workspace, execution)
     if (isOfAllAttempts(execution)) this.baselines.discardLatestSetup(workspace)
     const { before, about } = this.baselines.read(workspace, this.baselines.indexOf(workspace).focus())
+    if (isEarlySetup) interruptSetupWithResults(workspace, before)
     if (discardInterruptedSetup(workspace, before))
       return this.held.keep(execution, this.nothingOf(execution))
     const { ctimeMs, mtimeMs } = lstatSync(workspace.folder)

@@ -29,7 +29,7 @@ import type { Workspace } from './workspaces.ts'
 
 const REPORT_MS = 1000
 const keyOf = ({ path, size }: FileEntry): string => `${size} ${path}`
-const spareOf = ({ stateFile }: Workspace, entry: FileEntry): string =>
+export const spareOf = ({ stateFile }: Workspace, entry: FileEntry): string =>
   `${stateFile('spare')}/${hashedName(keyOf(entry))}`
 
 export const hasReusableFile = (workspace: Workspace, entry: FileEntry): boolean =>
@@ -111,7 +111,7 @@ export class LocalFilePreloader {
 }
 
 /** Copies a file from another folder copy. Opens it before checking it, because a command running there could swap in a symbolic link. */
-async function copyOut(
+export async function copyOut(
   folder: string,
   { path, size }: FileEntry,
   part: string,

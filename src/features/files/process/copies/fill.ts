@@ -82,6 +82,9 @@ export function writeKeptPaths({ stateFile }: Workspace, { keep, kept }: Kept): 
   if (text !== (readNonEmptyText(stateFile('kept')) ?? '\0\0')) replaceFileSync(stateFile('kept'), text)
 }
 
+/** Moves a prefetched file to `to`. @returns its `stat` values there, or `undefined` if there is none. */
+export type PrefetchedFileTaker = (entry: FileEntry, to: string, mtimeMs: number) => Stats | undefined
+
 export interface Filling {
   readonly workspace: Workspace
   readonly record: FolderCopyIndex
@@ -92,6 +95,7 @@ export interface Filling {
   readonly isMember: boolean
   /** Moves needed files from this worker's stored results back into the copy, so that they need not be uploaded. */
   readonly fetch: (wanted: TransferredTreeRecord) => void
+  readonly takePrefetched: PrefetchedFileTaker | undefined
   readonly preload: (files: readonly WantedFile[]) => Promise<readonly WantedFile[]>
 }
 
@@ -136,6 +140,17 @@ export async function syncFolderCopy(
     const changes = copy.compare(placed, record, focus)
     if (!isPartial) rmSync(stateFile('changes'), { force: true })
     removeBytecode(folder, changes, record)
+    const mtimeOf = mtimesFor(workspace, changes)
+    const moveIn = (file: WantedFile): boolean => {
+      const { entry, index } = file
+      const stats = filling.takePrefetched?.(
+        entry,
+        `${folder}/${entry.path}`,
+        mtimeOf?.(file, true) ?? entry.mtimeMs,
+      )
+      if (stats !== undefined) placed.set(index, stats, transfer.isSettled(file))
+      return stats !== undefined
+    }
     const { bytes } = await applyChanges(transfer, changes, {
       folder,
       placed,
@@ -144,8 +159,8 @@ export async function syncFolderCopy(
       moveAway: copy.moveAway,
       copiesModes: true,
       findContent: filling.findContent,
-      mtimeOf: mtimesFor(workspace, changes),
-      ...(searches && { preload: filling.preload }),
+      mtimeOf,
+      ...(searches && { preload: (files) => filling.preload(files.filter((file) => !moveIn(file))) }),
     })
     for (const entry of placed.entries) if (entry.kind === 'folder') setMode(folder, entry)
     moved = { files: changes.files.length, bytes }

@@ -15,6 +15,12 @@ import { type CopyBaseline, findCopyChanges } from './changes.ts'
 import type { FolderCopyIndex } from './copy-index.ts'
 import type { Workspace } from './workspaces.ts'
 
+/** A setup whose results are dropped must be undone as a whole. Its stamps in a cache would keep it from making them again. */
+export function interruptSetupWithResults({ folder }: Workspace, before: CopyBaseline): void {
+  const { entries, gone } = findCopyChanges(folder, before, { hasEnded: true })
+  if (entries.length + gone.size > 0) replaceFileSync(setupFileOf(folder), SETUP_RUNNING_MARKER)
+}
+
 /** Deletes every environment or cache that an interrupted setup wrote to, because tools would trust a half-installed package. */
 export function discardInterruptedSetup({ folder }: Workspace, before: CopyBaseline): boolean {
   if (readNonEmptyText(setupFileOf(folder))?.trim() !== SETUP_RUNNING_MARKER) return false

@@ -14,15 +14,18 @@ import {
 import { emptyTrash, escapeIdAsFolderName, listFolderIfExists, moveToTrash, readDiskSpace } from '../disk.ts'
 import type { CleanUpRequest, CleanUpSummary, FilesOpRequest, StoredFilesListing } from '../operations.ts'
 import type { HeldResults } from './held-results.ts'
+import type { PrefetchedFiles } from './prefetched-files.ts'
 import type { Workspaces } from './workspaces.ts'
 
 export class TaskFileStorage {
   private readonly folder: string
   private readonly workspaces: Workspaces
   private readonly held: HeldResults
+  private readonly prefetched: PrefetchedFiles
 
   /** @param folder the `files` subfolder of the node's data directory. */
-  constructor(folder: string, workspaces: Workspaces, held: HeldResults) {
+  constructor(folder: string, workspaces: Workspaces, held: HeldResults, prefetched: PrefetchedFiles) {
+    this.prefetched = prefetched
     this.workspaces = workspaces
     this.held = held
     this.folder = folder
@@ -44,6 +47,17 @@ export class TaskFileStorage {
         if (isRepositoryName(basename(path))) onRepository?.(id, relative(root, path))
       })
       copies.push({ id, name, usedUnixMs, isTaken, ...(server && { isOfServer: true }), ...size })
+    }
+    for (const { id, name, folder } of this.prefetched.list()) {
+      const size = await sizeOnDisk(folder)
+      if (size.files > 0)
+        copies.push({
+          id,
+          name: `${name} (fetched ahead)`,
+          usedUnixMs: changedAt(folder) ?? 0,
+          isTaken: false,
+          ...size,
+        })
     }
     const results: StoredFilesListing['results'] = []
     const uncollected = this.workspaces
@@ -85,6 +99,8 @@ export class TaskFileStorage {
       for (const file of listFolderIfExists(spare).map((name) => join(spare, name)))
         if (copiesMin > 0 || ageMs(lstatSync(file).ctimeMs) > LIMITS.reusedRecordsKeptMs) rmSync(file)
     }
+    for (const { id, folder } of this.prefetched.list())
+      if (ageMs(changedAt(folder)) > LIMITS.prefetchedKeptMs) this.prefetched.delete(id)
     const sent = new Set(tasks.map(escapeIdAsFolderName))
     for (const kind of ['sent', 'checkpoints'] as const)
       for (const id of listFolderIfExists(this.at(kind)))
@@ -98,7 +114,9 @@ export class TaskFileStorage {
     const chosen = chooseDeletions({ ...kept, copies }, copiesMin)
     // A command may have taken a copy while the sizes were measured.
     const gone = copies.filter(
-      ({ id }) => chosen.copies.includes(id) && this.workspaces.delete(this.workspaces.at(id), 'eviction'),
+      ({ id }) =>
+        chosen.copies.includes(id) &&
+        (this.workspaces.delete(this.workspaces.at(id), 'eviction') || this.prefetched.delete(id)),
     )
     const expired = kept.results.filter(({ id }) => chosen.results.includes(id))
     for (const { execution } of expired) await this.deleteResults({ execution })

@@ -13,7 +13,7 @@ import type { TransferredTreeRecord } from '../transfer/tree-record.ts'
 import type { StoredFileTree } from '../tree-manifests.ts'
 import type { CopyBaselines } from './copy-baselines.ts'
 import { LocalFilePreloader, saveFileForReuse } from './file-preloader.ts'
-import { greetForCopy, readKeptPaths, syncFolderCopy } from './fill.ts'
+import { greetForCopy, type PrefetchedFileTaker, readKeptPaths, syncFolderCopy } from './fill.ts'
 import { findDamagedResults, type HeldResults } from './held-results.ts'
 import type { RecentResults } from './recent-results.ts'
 import { restoreResultsToCopy } from './restored-results.ts'
@@ -50,7 +50,11 @@ export class WorkerCopies {
     return greeting.encode()
   }
 
-  async fill(request: WorkspaceSyncRequest, running: FilesOperationContext): Promise<SyncedWorkspace> {
+  async fill(
+    request: WorkspaceSyncRequest,
+    running: FilesOperationContext,
+    takePrefetched?: PrefetchedFileTaker,
+  ): Promise<SyncedWorkspace> {
     const { workspace: id, execution, server, from, isMember = false, resumes, syncsLater = false } = request
     const workspace =
       (this.greetings.has(execution) && this.workspaces.of(execution)) || this.workspaces.take(request)
@@ -70,6 +74,7 @@ export class WorkerCopies {
           greeting: isAnswered ? greeted : greetForCopy(workspace, record, left?.about?.basis, []),
           findContent: (entry) => this.recent.find(folderIdOf(workspace), entry),
           isMember,
+          takePrefetched,
           fetch: (wanted) => this.returnWanted(id, workspace, wanted),
           preload: (files) =>
             this.local.preload(workspace, this.workspaces.ofSameOwner(workspace), files, running),

@@ -228,7 +228,7 @@ export class Workspaces {
   }
 
   /** The other copies that were uploaded from the same machine, found by the owner prefix in their names. */
-  ofSameOwner({ place }: Workspace): Workspace[] {
+  ofSameOwner({ place }: Pick<Workspace, 'place'>): Workspace[] {
     return this.list().filter((one) => one.place !== place && one.place.startsWith(`${place.split('-')[0]}-`))
   }
 

@@ -137,6 +137,7 @@ function requestFor(
   const { command, gpus = 1, gpuKind = 'any', minVramMib } = helpers
   const gpuNeeds: Resources = {
     gpu_kind: gpuKind,
+    smallest_gpu: true,
     ...(minVramMib !== undefined && { min_vram_mib: minVramMib }),
   }
   return {

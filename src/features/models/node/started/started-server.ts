@@ -104,6 +104,7 @@ export class OnDemandModelServer extends LocalModelServer {
       id: this.run?.task?.id,
       needs: {
         gpus,
+        ...(gpus > 0 && { smallest_gpu: true }),
         ...(gpus > 0 && gpuKind !== undefined && { gpu_kind: gpuKind }),
         ...(minVramMib === undefined ? {} : { min_vram_mib: minVramMib }),
       },

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { CodedError, silentLogger } from '../../../src/base/index.ts'
-import { createAttemptFiles } from '../../../src/node/worker/attempt-files.ts'
+import { createFilesStep } from '../../../src/node/worker/steps/files-step.ts'
 import { NOOP_TASK_FILES, type TaskFiles } from '../../../src/node/worker/worker-context.ts'
 import type { OfferRecord, Outcome } from '../../../src/task/index.ts'
 import { UNCOLLECTED_RESULTS } from '../../../src/task/index.ts'
@@ -24,9 +24,14 @@ function attempt(files: Partial<TaskFiles> = {}) {
     ...files,
   }
   const context = { files: () => parts, logger: silentLogger }
-  const made = createAttemptFiles(context, RECORD, () => undefined)
+  const made = createFilesStep({
+    context,
+    record: RECORD,
+    report: () => undefined,
+    signal: new AbortController().signal,
+  })
   if (made === undefined) throw new RangeError('a task with files')
-  const end = (outcome: Outcome) => new Promise<Outcome>((resolve) => made.collect(outcome, resolve))
+  const end = (outcome: Outcome, facts = {}) => made.cleanUp?.(outcome, facts as never)
   return { made, asked, end }
 }
 
@@ -38,7 +43,7 @@ it.each(['lease-lost', 'node-stopping', 'cancelled', 'timeout'] as const)(
   'after the stop %s, what the command has made is kept',
   async (cause) => {
     const { made, asked, end } = attempt()
-    made.stop(cause)
+    made.stop?.(cause)
     expect(await end({ ...EXITED, cause: 'cancelled' })).toMatchObject({ files: FILES })
     expect(asked).toEqual(['collect'])
   },
@@ -48,7 +53,7 @@ it('an interrupted command whose files cannot be collected keeps its copy and it
   const { made, asked, end } = attempt({
     collect: async () => Promise.reject(new CodedError('files.process_lost')),
   })
-  made.stop('node-stopping')
+  made.stop?.('node-stopping')
   expect(await end({ ...EXITED, cause: 'cancelled' })).toEqual({
     ...EXITED,
     cause: 'cancelled',
@@ -63,27 +68,20 @@ it.each([
   ['a process that has gone', { remaining: [{ pid: 2 ** 30, command: 'node', isProtected: true }] }, false],
   ['a late GPU driver', { isGpuHeld: true }, false],
 ])('a collection waits for an end that is unproven because of %s: %j, %s', async (_, end, waits) => {
-  const { made } = attempt({
+  const made = attempt({
     collect: async (_, { mayStillWrite }) => (mayStillWrite?.() ? UNCOLLECTED_RESULTS : FILES),
   })
-  const { files } = await new Promise<Outcome>((resolve) =>
-    made.collect({ ...EXITED, quiet: false }, resolve, end),
+  expect((await made.end({ ...EXITED, quiet: false }, end))?.files).toEqual(
+    waits ? UNCOLLECTED_RESULTS : FILES,
   )
-  expect(files).toEqual(waits ? UNCOLLECTED_RESULTS : FILES)
 })
 
 it.each([
-  ['files.changed', true],
-  ['files.no_room', false],
-] as const)('%s is about the task itself: %s', async (code, isAboutTheTask) => {
+  ['files.changed', 'spawn-failed'],
+  ['files.no_room', 'files-missing'],
+] as const)('%s ends the attempt as %s', async (code, cause) => {
   const { made } = attempt({ bring: async () => Promise.reject(new CodedError(code)) })
-  const failed = await new Promise((resolve) =>
-    made.bring(
-      () => undefined,
-      (...why) => resolve(why),
-    ),
-  )
-  expect(failed).toEqual([expect.objectContaining({ code }), isAboutTheTask])
+  await expect(made.start()).rejects.toMatchObject({ outcome: { cause, errorCode: code } })
 })
 
 it('a command whose results are lost at the worker has not completed its task', async () => {
@@ -93,6 +91,6 @@ it('a command whose results are lost at the worker has not completed its task', 
 
 it('a command that ended by itself just before the worker was stopped keeps its results', async () => {
   const { made, end } = attempt()
-  made.stop('node-stopping')
+  made.stop?.('node-stopping')
   expect(await end(EXITED)).toEqual({ ...EXITED, files: FILES })
 })

@@ -1,0 +1,49 @@
+/** Mistakes in the queue for GPUs (ADR 0125). */
+import type { Mutation } from './mutation.ts'
+
+const scenarios = ['gpus']
+
+export const GPU_MUTATIONS: readonly Mutation[] = [
+  {
+    name: 'second-gpu-unrecorded',
+    why: 'The ledger counts only the first GPU of a task as taken.',
+    edits: [
+      {
+        file: 'src/node/devices/device-ledger.ts',
+        find: 'uuids.includes(uuid)',
+        replace: 'uuids[0] === uuid',
+      },
+    ],
+    scenarios,
+  },
+  {
+    name: 'turn-ignored',
+    why: 'A submitter trusts the record of a worker more than its answer, so a GPU stays held for it.',
+    edits: [{ file: 'src/placement/capacity.ts', find: 'gpuLine?.ready[rankOf]', replace: 'undefined' }],
+    scenarios,
+  },
+  {
+    name: 'shares-before-priority',
+    why: 'Priority counts only among the tasks of one submitter.',
+    edits: [{ file: 'src/node/worker/reservation-line.ts', find: '[-priority, ', replace: '[' }],
+    scenarios,
+  },
+  {
+    name: 'no-clean-up-before-start',
+    why: 'Steps clean up only after a command, so an attempt that is stopped earlier keeps its copy.',
+    edits: [
+      {
+        file: 'src/node/worker/attempt-execution.ts',
+        find: 'this.steps?.cleanUp(',
+        replace: 'end && this.steps?.cleanUp(',
+      },
+    ],
+    scenarios: ['steps'],
+  },
+  {
+    name: 'groups-queue-everywhere',
+    why: 'A group queues at all its machines at once, so two groups can each hold what the other needs.',
+    edits: [{ file: 'src/node/submitter/claim-plan.ts', find: 'spare -= 1', replace: 'spare -= 0' }],
+    scenarios,
+  },
+]

@@ -1,0 +1,92 @@
+/** The ordered steps before a command, and their clean-up after it. */
+
+import { toCodedError } from '../../../base/index.ts'
+import type { ExecutionEnd } from '../../../exec/index.ts'
+import type { Outcome, ReattachState, StopCause } from '../../../task/index.ts'
+import { formatOutcomeError } from '../execution-spec.ts'
+import { createFilesStep } from './files-step.ts'
+import { createGroupStep } from './group-step.ts'
+import { createHookSteps } from './hook-steps.ts'
+import { createImageStep } from './image-step.ts'
+import { createLoginPathStep } from './login-path-step.ts'
+import { type AttemptStep, StepFailure, type StepInit, type StepOutput } from './step.ts'
+
+/** The copy is filled after what takes long, so that it has the newest results (promise P12). */
+const STEPS: readonly ((init: StepInit) => AttemptStep | readonly AttemptStep[] | undefined)[] = [
+  createImageStep,
+  createLoginPathStep,
+  createFilesStep,
+  createGroupStep,
+  createHookSteps,
+]
+
+export class AttemptSteps {
+  private readonly aborter = new AbortController()
+  private readonly steps: readonly AttemptStep[]
+
+  constructor(init: Omit<StepInit, 'signal'>) {
+    this.steps = STEPS.flatMap((create) => create({ ...init, signal: this.aborter.signal }) ?? [])
+  }
+
+  get isWatched(): boolean {
+    return this.steps.some(({ isWatched }) => isWatched)
+  }
+
+  /** @returns the failure, if any. */
+  async prepare(): Promise<Outcome | undefined> {
+    try {
+      for (const step of this.steps) {
+        await step.prepare?.()
+        this.aborter.signal.throwIfAborted()
+      }
+      return undefined
+    } catch (thrown) {
+      return this.describeFailure(thrown)
+    }
+  }
+
+  /** Starts all steps and then calls `launch`, in the same tick if none has to wait. @returns the failure, if any. */
+  async start(launch: (outputs: readonly StepOutput[]) => void): Promise<Outcome | undefined> {
+    try {
+      const outputs: StepOutput[] = []
+      for (const step of this.steps) {
+        const output = step.start()
+        outputs.push(output instanceof Promise ? await output : output)
+        this.aborter.signal.throwIfAborted()
+      }
+      return void launch(outputs)
+    } catch (thrown) {
+      return this.describeFailure(thrown)
+    }
+  }
+
+  resume(state: ReattachState): void {
+    for (const step of this.steps) step.resume?.(state)
+  }
+
+  stop(cause: StopCause | 'stopped'): void {
+    for (const step of this.steps) step.stop?.(cause)
+    this.aborter.abort()
+  }
+
+  /** Leaves the command to the next node, without a clean-up. */
+  suspend(): void {
+    this.aborter.abort()
+  }
+
+  cleanUp(outcome: Outcome, end?: ExecutionEnd): Promise<Outcome> | undefined {
+    const pending = this.steps.flatMap((step) => step.cleanUp?.(outcome, end) ?? [])
+    return pending.length === 0
+      ? undefined
+      : Promise.all(pending).then((all) => Object.assign({}, outcome, ...all))
+  }
+
+  private describeFailure(thrown: unknown): Outcome {
+    if (this.aborter.signal.aborted)
+      return new StepFailure('cancelled', 'it was ended before its start').outcome
+    if (thrown instanceof StepFailure) return thrown.outcome
+    const error = toCodedError(thrown)
+    const code = error.code.startsWith('container.') ? error.code : undefined
+    return new StepFailure('spawn-failed', formatOutcomeError(error.toShape()), code).outcome
+  }
+}

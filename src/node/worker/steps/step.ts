@@ -1,0 +1,65 @@
+/** What the steps of an attempt have in common (ADR 0126). */
+
+import { addAbortListener } from 'node:events'
+import type { ExecutionEnd, ResolvedImage } from '../../../exec/index.ts'
+import type { OfferRecord, Outcome, ReattachState, StepProgress, StopCause } from '../../../task/index.ts'
+import type { WorkerContext } from '../worker-context.ts'
+
+export interface StepInit {
+  readonly context: WorkerContext
+  readonly record: OfferRecord
+  /** Aborted when the attempt is stopped, or left to the next node. */
+  readonly signal: AbortSignal
+  readonly report: (progress: StepProgress) => void
+  readonly stop: (cause: StopCause) => void
+  /** Why the attempt may no longer start, if so. */
+  readonly findLostLease: () => Outcome['cause'] | undefined
+}
+
+/** What a step adds to the command. */
+export interface StepOutput {
+  /** Lines for the user, which precede the output of the command. */
+  readonly notices?: string
+  /** Variables that the task's own override. */
+  readonly defaultEnv?: Readonly<Record<string, string>> | undefined
+  /** Variables that override the task's own. */
+  readonly env?: Readonly<Record<string, string>>
+  /** Folders that a container or a sandbox mounts. */
+  readonly folders?: readonly string[]
+  readonly image?: ResolvedImage
+  /** Given to `resume` after a restart of the node. */
+  readonly saved?: Pick<ReattachState, 'copy'>
+}
+
+/** Methods return no promise when there is nothing to wait for, and their promises settle soon after the signal. */
+export interface AttemptStep {
+  /** Warms what the machine keeps anyway, for a task that still waits. It has no lease, and no other method follows. @throws CodedError */
+  prepare?(): Promise<unknown> | undefined
+  /** Runs after the earlier steps, whether or not the task was prepared. @throws CodedError, StepFailure */
+  start(): Promise<StepOutput> | StepOutput
+  /** Called instead of `start` for a command that kept running while the node restarted. */
+  resume?(state: ReattachState): void
+  /** Called for each stop, also after the command's end. */
+  stop?(cause: StopCause | 'stopped'): void
+  /** Called once, also if the step has not started. It never rejects. @param end absent if no command ran. @returns changes to the outcome. */
+  cleanUp?(outcome: Outcome, end: ExecutionEnd | undefined): Promise<Partial<Outcome>> | undefined
+  /** Other machines must hear of the command's end at once. */
+  readonly isWatched?: boolean
+}
+
+/** A failed start with another cause than `spawn-failed`, or with a code that the submitter acts on. */
+export class StepFailure extends Error {
+  readonly outcome: Outcome
+
+  constructor(cause: Outcome['cause'], error: string, errorCode?: string) {
+    super(error)
+    this.outcome = { cause, quiet: true, outputBytes: 0, error, errorCode }
+  }
+}
+
+/** Awaits work that cannot be cancelled, but rejects as soon as `signal` aborts. */
+export async function untilAborted<Value>(work: Promise<Value>, signal: AbortSignal): Promise<Value> {
+  const aborted = Promise.withResolvers<never>()
+  using _listener = addAbortListener(signal, () => aborted.reject(signal.reason))
+  return await Promise.race([work, aborted.promise])
+}
