@@ -19,6 +19,7 @@ import { type BenchName, type BenchOptions, readOptions } from './options.ts'
 import { reportPage } from './page.ts'
 import { reportPlacement } from './placement.ts'
 import { reportPython } from './python.ts'
+import { reportQueue } from './queue.ts'
 import { reportRuns } from './runs.ts'
 import { reportSchedules } from './schedules.ts'
 import { reportScrape } from './scrape.ts'
@@ -47,6 +48,7 @@ const REPORTS: Record<BenchName, (bench: Bench) => Promise<Report>> = {
   'array-files': reportArrayFiles,
   interrupt: reportInterrupt,
   placement: reportPlacement,
+  queue: reportQueue,
   shell: reportShell,
   page: reportPage,
   companion: reportCompanion,

@@ -4,6 +4,7 @@ import { LINKS } from '../testbeds/link/slow-link.ts'
 import { BenchFailure } from './bench-failure.ts'
 
 const WAN_ROWS = ['csv', 'first-run', 'edit-run', 'many-files', 'each', 'array', 'idle', 'beside-upload']
+export const QUEUE_DAYS = ['calm', 'busy', 'away', 'uploads', 'members'] as const
 
 export const USAGE = `npm run bench -- NAME [options]
 
@@ -22,6 +23,7 @@ export const USAGE = `npm run bench -- NAME [options]
   array-scale  time and memory of an array of 100,000, compared with 10,000
   array-files  time of gzip over 500 files with --files, without it, and over ten times as many
   placement time to place 100 waiting tasks again in a mesh of many nodes
+  queue     waits of GPU jobs and their time from submission to end, on two fast and two slow cards; needs root
   shell     time from a key to its echo on another node, time of a short command, and speed of input, output and a port
   files     time until a folder is on another machine, when it is new, unchanged or changed a little
   runs      disk that 1,000 submissions take, and the questions about past runs, compared with \`populi status\`
@@ -46,12 +48,13 @@ export const USAGE = `npm run bench -- NAME [options]
   --grants N    grants in history (1000000)
   --minutes N   length of idle (10) and soak (90)
   --stream-gib N  tasks: measures instead one command that prints this much
-  --percent N   size of the arrays, the folders of files, edit-run and wan, the model of model-copy, the streams of shell and the history of task-history and runs, compared with the usual one (100)
+  --percent N   size of the arrays, the folders of files, edit-run and wan, the days of queue, the model of model-copy, the streams of shell and the history of task-history and runs, compared with the usual one (100)
   --peer cron   compares with Debian's cron (schedules); needs root, and a minute for each round
   --peer dask   compares with dask.distributed (python)
   --peer etcd   compares with etcd (leases, facade, failover, backup)
   --peer hyperqueue  compares with HyperQueue, which is installed from PyPI (array)
   --peer serf   compares with serf (detect)
+  --peer slurm  compares with Debian's Slurm (queue)
   --peer ssh    compares with OpenSSH (shell)
   --peer rsync  compares with rsync over ssh (model-copy, wan), and also with rsync --fsync (files, array-files)
   --peer litellm  compares with LiteLLM's proxy (models)
@@ -59,6 +62,9 @@ export const USAGE = `npm run bench -- NAME [options]
   --peer release  compares with the last release (leases, tasks); start and edit-run always do
   --link NAME   wan: only away or only hotspot
   --rows A,B    wan: only some of ${WAN_ROWS.join(', ')}
+  --day NAME    queue: only one of ${QUEUE_DAYS.join(', ')}
+  --trace FILE  queue: takes the jobs from a CSV file with the columns submitted_s,duration_s,gpus,team
+  --seed N      queue: generates the jobs, or picks the stretch of the trace (1)
   --tuned       failover: also measures etcd with an election timeout like ours
   --dir PATH    folder for the data directories; must be on a disk (${tmpdir()})
   --json        prints the result as one line of JSON; all other output goes to standard error
@@ -77,6 +83,7 @@ const BENCHES = [
   'tasks',
   'cancel',
   'placement',
+  'queue',
   'array',
   'array-scale',
   'array-files',
@@ -113,6 +120,9 @@ export interface BenchOptions {
   readonly tuned: boolean
   readonly link: string | undefined
   readonly rows: readonly string[] | undefined
+  readonly day: string | undefined
+  readonly trace: string | undefined
+  readonly seed: number
   readonly dir: string
   readonly json: boolean
 }
@@ -154,6 +164,7 @@ const SHAPES: Record<BenchName, Shape> = {
   'array-scale': { size: 'voters', nodes: 3, nodesMin: 1, peer: undefined, clients: 0, rounds: 1 },
   'array-files': { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'rsync', clients: 0, rounds: 3 },
   placement: { size: 'nodes', nodes: 1000, nodesMin: 1, peer: undefined, clients: 0, rounds: 50 },
+  queue: { size: 'nodes', nodes: 5, nodesMin: 5, peer: 'slurm', clients: 0, rounds: 1 },
   files: { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'rsync', clients: 0, rounds: 3 },
   runs: { size: 'nodes', nodes: 2, nodesMin: 2, peer: undefined, clients: 0, rounds: 5 },
   'edit-run': { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'release', clients: 0, rounds: 30 },
@@ -193,6 +204,9 @@ export function readOptions(argv: readonly string[]): BenchOptions {
     tuned: values.tuned,
     link: values.link && oneOf('link', values.link, Object.keys(LINKS)),
     rows: values.rows?.split(',').map((row) => oneOf('rows', row, WAN_ROWS)),
+    day: values.day && oneOf('day', values.day, QUEUE_DAYS),
+    trace: values.trace,
+    seed: wholeNumber('seed', values.seed, 1),
     dir: values.dir,
     json: values.json,
   }
@@ -251,6 +265,9 @@ function parse(argv: readonly string[]) {
         peer: { type: 'string' },
         link: { type: 'string' },
         rows: { type: 'string' },
+        day: { type: 'string' },
+        trace: { type: 'string' },
+        seed: { type: 'string' },
         tuned: { type: 'boolean', default: false },
         dir: { type: 'string', default: tmpdir() },
         json: { type: 'boolean', default: false },

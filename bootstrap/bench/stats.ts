@@ -13,7 +13,7 @@ export function median(values: readonly number[]): number {
   return (percentile(values, 0.5) - percentile(descending, 0.5)) / 2
 }
 
-const mean = (values: readonly number[]): number =>
+export const mean = (values: readonly number[]): number =>
   values.reduce((sum, value) => sum + value, 0) / values.length
 
 /** Slope of the regression line (least squares), in y per x. @param points at least two, with different x. */

@@ -55,6 +55,13 @@ const wan = z.looseObject({
   }),
 })
 
+const queue = z.looseObject({
+  bench: z.literal('queue'),
+  ours: z.strictObject({
+    calm: z.looseObject({ jobs: z.literal(2), meanSeconds: positive, longestWaitSeconds: positive }),
+  }),
+})
+
 const cancel = z.strictObject({
   bench: z.literal('cancel'),
   ours: z.looseObject({
@@ -165,6 +172,7 @@ test.each([
   ['2 nodes of each version', editRun, 'edit-run --rounds 1 --percent 1'],
   ['2 nodes and a keeper', runs, 'runs --nodes 3 --rounds 1 --percent 1'],
   ['2 nodes on a slow link', wan, 'wan --link away --rows csv,edit-run,each --rounds 1 --percent 5'],
+  ['2 nodes with GPUs and a laptop', queue, 'queue --day calm --percent 2'],
   ['2 files processes', files, 'files --rounds 1 --percent 1'],
 ])(
   '%s: a bench with --json ends with one line that holds the figures: %#',
