@@ -228,9 +228,11 @@ export class ReservationQueue {
       used.set(gpus?.share, Math.max(used.get(gpus?.share) ?? 0, gpus?.usedElsewhere ?? 0))
     for (const { gpus } of [...this.holders, ...ready])
       used.set(gpus?.share, (used.get(gpus?.share) ?? 0) + (gpus?.resources.gpus ?? 0))
+    const called = tickets.filter(({ isCalled }) => isCalled)
     const keys = new Map(
       tickets.map((ticket) => {
-        const { priority, isCalled, turn, gpus: { share = '', rank = LAST } = {} } = ticket
+        const isCalled = called.some((one) => one === ticket || isEqualAndEarlier(ticket, one))
+        const { priority, turn, gpus: { share = '', rank = LAST } = {} } = ticket
         const count = used.get(share) ?? 0
         if (countsAhead) used.set(share, count + (ticket.gpus?.resources.gpus ?? 0))
         return [ticket, [-priority, Number(!isCalled), count, this.lastTurns.get(share) ?? 0, rank, turn]]
@@ -252,6 +254,14 @@ export class ReservationQueue {
     return sum
   }
 }
+
+/** An array makes its next member only when the last one is placed, so that must never stand behind it. */
+const isEqualAndEarlier = (one: ReservationTicket, other: ReservationTicket): boolean =>
+  one.submitter === other.submitter &&
+  one.gpus?.share === other.gpus?.share &&
+  one.priority === other.priority &&
+  (one.gpus?.rank ?? LAST) < (other.gpus?.rank ?? 0) &&
+  JSON.stringify(one.gpus?.resources) === JSON.stringify(other.gpus?.resources)
 
 const compareKeys = (one: readonly number[] = [], other: readonly number[] = []): number =>
   one.reduce((order, key, at) => order || key - (other[at] ?? 0), 0)
