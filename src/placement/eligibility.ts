@@ -134,5 +134,12 @@ function objectToMachine(
   const open = listGpusFor(task, candidate)
   if (open !== gpus && findGpuBlockers(resources, open).length === 0) return
   const blockers = findGpuBlockers(resources, gpus)
+  // The task's own GPUs are held while it waits for cores or memory.
+  if (
+    blockers.length === 0 &&
+    candidate.gpuLine?.draining.includes(id) &&
+    findCapacityShortage(task, candidate)
+  )
+    return
   found.push(...(blockers.length === 0 && open !== gpus ? (['reserved_for_earlier'] as const) : blockers))
 }

@@ -48,7 +48,7 @@ export interface PlacementTask {
   readonly filesOn?: ReadonlySet<PeerId> | undefined
   /** The machines that have begun to prepare it. */
   readonly preparedOn?: readonly PeerId[]
-  /** Those of them for which it does not wait if another one is free. */
+  /** The workers that are slow to prepare it, or have failed to. It gets one only if no other is free. */
   readonly lateOn?: readonly PeerId[]
   readonly hasSecrets?: boolean
   /** Whether a machine with the role worker must be named or trusted. */

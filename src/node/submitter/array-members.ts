@@ -82,10 +82,12 @@ export class TaskArrayDriver {
   }
 
   get avoided(): ReadonlyMap<PeerId, number> {
-    return this.failures.listAvoided(() =>
-      [...this.members].flatMap(
-        ({ task: { record } }) => (isPastPlacement(record) && record.attempt?.peer) || [],
-      ),
+    return this.failures.listAvoided(
+      () =>
+        [...this.members].flatMap(
+          ({ task: { record } }) => (isPastPlacement(record) && record.attempt?.peer) || [],
+        ),
+      this.context.scheduler.now(),
     )
   }
 
@@ -223,7 +225,7 @@ export class TaskArrayDriver {
   private recordEnd({ state, attempt, on }: TaskRecord): void {
     if (attempt === undefined || on !== undefined || state === 'cancelled') return
     this.names.set(attempt.peer, attempt.nodeId)
-    this.failures.record(attempt.peer, state === 'completed')
+    this.failures.record(attempt.peer, state === 'completed', this.context.scheduler.now())
   }
 
   /** A shared copy cannot take back what one attempt has written. */

@@ -431,7 +431,10 @@ export class PlacementQueue {
     }
     const nodes = this.candidates()
     const unreserved = nodes.map((node) => ({ ...node, reservedFor: undefined }))
-    if (!this.basis.isNew(records, unreserved, this.init.clock.wall()) && !isAnyLifted)
+    const avoided = queued.flatMap(({ partOf }) =>
+      partOf ? [...this.node.submitter.listAvoidedBy(partOf).keys()] : [],
+    )
+    if (!this.basis.isNew(records, [unreserved, avoided], this.init.clock.wall()) && !isAnyLifted)
       return this.goOnWaiting()
     this.reserved = new Map()
     // Also notify tasks that wait behind another task of their session, so that they notice a passed deadline.
@@ -723,8 +726,9 @@ class ScanBasis {
   /**
    * Whether another scan could find something new. A caller that gets `true` must scan.
    * @param records of all unfinished tasks
+   * @param nodes the candidates, and those that arrays avoid
    */
-  isNew(records: readonly TaskRecord[], nodes: readonly Candidate[], nowUnixMs: number): boolean {
+  isNew(records: readonly TaskRecord[], nodes: unknown, nowUnixMs: number): boolean {
     const tasks = records.map(taskPart)
     const nodesText = JSON.stringify(nodes, withoutNoise)
     const isSame =

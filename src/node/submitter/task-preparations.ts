@@ -121,10 +121,13 @@ export class TaskPreparations {
   }
 
   describeForPlacement(record: TaskRecord | undefined): Pick<PlacementTask, 'preparedOn' | 'lateOn'> {
-    const own = record === undefined ? [] : this.listOf(record).filter(({ status }) => !status.failure)
-    if (record === undefined || own.length === 0) return {}
-    const lateOn = this.spreads(record) ? own.flatMap(({ peer, isSlow }) => (isSlow ? peer : [])) : []
-    return { preparedOn: own.map(({ peer }) => peer), lateOn }
+    const all = record === undefined ? [] : this.listOf(record)
+    if (record === undefined || all.length === 0) return {}
+    const spreads = this.spreads(record)
+    return {
+      preparedOn: all.flatMap(({ peer, status }) => (status.failure ? [] : peer)),
+      lateOn: all.flatMap(({ peer, status, isSlow }) => (status.failure || (isSlow && spreads) ? peer : [])),
+    }
   }
 
   /** One clause for each worker. It quotes no output. */

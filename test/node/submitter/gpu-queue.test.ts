@@ -156,6 +156,19 @@ test('an array avoids the one machine on which its members fail, and says so', a
   expect(mesh.get('attic').executor.spans).toHaveLength(5)
 })
 
+test('an array tries an avoided machine again while the other one is taken', async () => {
+  await start({ desk: [100], attic: [300], notebook: [] })
+  mesh.get('attic').executor.isBroken = true
+  const array = submit('notebook', 2000, { members: 12 })
+  await mesh.time.run(500)
+  submit('desk', 1e9, { priority: 255, extra: { gpu_model: '100' } })
+  await mesh.time.run(3000)
+  expect(mesh.get('attic').executor.spans).toHaveLength(3)
+  mesh.get('attic').executor.isBroken = false
+  await untilEnded(array)
+  expect(mesh.get('attic').executor.spans).toHaveLength(11)
+})
+
 test('an array that fails everywhere ends', async () => {
   await start({ desk: [100], attic: [300] })
   for (const { executor } of mesh.nodes) executor.isBroken = true

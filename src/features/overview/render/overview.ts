@@ -154,7 +154,7 @@ function turnText(ahead: number): string {
 
 /** Replaces task ids and GPU uuids with the names that people know. */
 export const replaceIdsWithNames = (text: string, { tasks, machines }: OverviewView): string =>
-  text.replace(/\btask (\d+)|\bGPU-[\da-f-]+/g, (number, id: string | undefined) => {
+  text.replace(/\btask (\d+)|\bGPU-[\w-]+/g, (number, id: string | undefined) => {
     if (id === undefined) return gpuName(number, machines) ?? number
     const task = tasks.find(({ taskId }) => taskId === id)
     return task === undefined ? number : `"${task.name}"`
