@@ -1,6 +1,6 @@
 /** `bench edit-run`: one edit and a `populi run --files` with a small result, on a quiet disk and on a busy one. The peer is the last release. */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { setTimeout as rest } from 'node:timers/promises'
 import { bundleRelease } from '../testbeds/released/released-program.ts'
 import type { Bench, Report } from './bench.ts'
@@ -22,10 +22,11 @@ type EditAndRun = () => Promise<number>
 
 export async function reportEditRun(bench: Bench): Promise<Report> {
   const { options, folder, say, started } = bench
-  const { root, version } = await lastRelease(folder)
+  const { environment } = options
+  const { root, version } = environment === undefined ? await lastRelease(folder) : { version: 'without it' }
   await buildProgram()
-  const today = await prepare(bench, 'ours', PROGRAM)
-  const released = await prepare(bench, 'peer', await bundleRelease(root))
+  const today = await prepare(bench, 'ours', PROGRAM, environment)
+  const released = await prepare(bench, 'peer', root === undefined ? PROGRAM : await bundleRelease(root))
   await rest(REST_MS)
   await takeTurns(today, released, WARM_UP_ROUNDS)
   syncFileSystem(folder)
@@ -54,7 +55,13 @@ export async function reportEditRun(bench: Bench): Promise<Report> {
 }
 
 /** Gives a contestant a mesh and a project of its own. */
-async function prepare(bench: Bench, name: string, program: string): Promise<EditAndRun> {
+async function prepare(
+  bench: Bench,
+  name: string,
+  program: string,
+  environment?: string,
+): Promise<EditAndRun> {
+  const more = environment === undefined ? [] : ['--environment', resolve(environment)]
   const folder = join(bench.folder, name)
   const project = join(folder, 'project')
   mkdirSync(project, { recursive: true })
@@ -65,7 +72,7 @@ async function prepare(bench: Bench, name: string, program: string): Promise<Edi
     edits += 1
     writeFileSync(join(project, 'main.sh'), `echo ${edits} >result\n`)
     const from = performance.now()
-    await submitter.cli(['run', '--files', '--on', 'n2', '--', 'sh', 'main.sh'], '', project)
+    await submitter.cli(['run', '--files', '--on', 'n2', ...more, '--', 'sh', 'main.sh'], '', project)
     const tookMs = performance.now() - from
     if (readFileSync(join(project, 'result'), 'utf8') !== `${edits}\n`)
       throw new BenchFailure(`${project} lacks the result of edit ${edits}`)

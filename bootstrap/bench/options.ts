@@ -63,6 +63,7 @@ export const USAGE = `npm run bench -- NAME [options]
   --link NAME   wan: only away or only hotspot
   --rows A,B    wan: only some of ${WAN_ROWS.join(', ')}
   --day NAME    queue: only one of ${QUEUE_DAYS.join(', ')}
+  --environment FOLDER  edit-run: our runs get this Python environment, and are compared with ours without it
   --trace FILE  queue: takes the jobs from a CSV file with the columns submitted_s,duration_s,gpus,team
   --seed N      queue: generates the jobs, or picks the stretch of the trace (1)
   --tuned       failover: also measures etcd with an election timeout like ours
@@ -122,6 +123,7 @@ export interface BenchOptions {
   readonly rows: readonly string[] | undefined
   readonly day: string | undefined
   readonly trace: string | undefined
+  readonly environment: string | undefined
   readonly seed: number
   readonly dir: string
   readonly json: boolean
@@ -206,6 +208,7 @@ export function readOptions(argv: readonly string[]): BenchOptions {
     rows: values.rows?.split(',').map((row) => oneOf('rows', row, WAN_ROWS)),
     day: values.day && oneOf('day', values.day, QUEUE_DAYS),
     trace: values.trace,
+    environment: values.environment,
     seed: wholeNumber('seed', values.seed, 1),
     dir: values.dir,
     json: values.json,
@@ -267,6 +270,7 @@ function parse(argv: readonly string[]) {
         rows: { type: 'string' },
         day: { type: 'string' },
         trace: { type: 'string' },
+        environment: { type: 'string' },
         seed: { type: 'string' },
         tuned: { type: 'boolean', default: false },
         dir: { type: 'string', default: tmpdir() },

@@ -16,6 +16,7 @@ const PROCESSES = {
   'host-main': 'src/exec/functions/host-main.ts',
   'probe-main': 'src/gpu/probe-main.ts',
   'files-main': 'src/features/files/process/files-main.ts',
+  'download-main': 'src/features/environments/node/download-main.ts',
   'sandbox-main': 'src/features/guests/node/sandbox-main.ts',
 }
 const ENTRIES = { main: 'src/cli/main.ts', index: 'src/index.ts', 'code-cache': 'src/cli/code-cache.ts' }

@@ -4,6 +4,7 @@ import { BACKUP_ERRORS } from './errors-of/backup.ts'
 import { CONTAINER_ERRORS } from './errors-of/containers.ts'
 import { DOCTOR_ERRORS } from './errors-of/doctor.ts'
 import { ENROLMENT_ERRORS } from './errors-of/enrolment.ts'
+import { ENVIRONMENT_ERRORS } from './errors-of/environments.ts'
 import { FILE_TRANSFER_ERRORS } from './errors-of/files.ts'
 import { FLEET_ERRORS } from './errors-of/fleet.ts'
 import { PORT_FORWARD_ERRORS } from './errors-of/forward.ts'
@@ -248,6 +249,7 @@ export const ERRORS = {
   ...CONTAINER_ERRORS,
   ...SECRET_ERRORS,
   ...GUEST_ERRORS,
+  ...ENVIRONMENT_ERRORS,
   ...ROLLOUT_ERRORS,
   ...DASHBOARD_ERRORS,
   ...MODELS_ERRORS,

@@ -67,6 +67,13 @@ export { encodeOutputGapNotice, isOutputGapNotice } from './output-gap.ts'
 export { countStreamedBytes } from './passing-buffers.ts'
 export { findFirstDifference, isPlainData, requireEncodableData } from './plain-data.ts'
 export { BUBBLEWRAP_HINTS, bundleNameOf, PROJECT_TOOLS } from './project-tools.ts'
+export {
+  ENVIRONMENT_TOOLS,
+  isInstallerVariable,
+  LOGIN_SHELL_SCRIPT,
+  type PythonEnvironment,
+  pythonEnvironmentSchema,
+} from './python-environment.ts'
 export { Random } from './random.ts'
 export { REASONS, type Reason } from './reasons.ts'
 export {

@@ -11,6 +11,7 @@ import { BACKUP_LIMITS } from './limits-of/backup.ts'
 import { BATCH_LIMITS } from './limits-of/batch.ts'
 import { CONTAINER_LIMITS } from './limits-of/container.ts'
 import { DOCTOR_LIMITS } from './limits-of/doctor.ts'
+import { ENVIRONMENT_LIMITS } from './limits-of/environment.ts'
 import { EXEC_LIMITS } from './limits-of/exec.ts'
 import { FACADE_LIMITS } from './limits-of/facade.ts'
 import { FILES_LIMITS } from './limits-of/files.ts'
@@ -108,6 +109,7 @@ export const LIMITS = {
   ...CONTAINER_LIMITS,
   ...SECRETS_LIMITS,
   ...GUESTS_LIMITS,
+  ...ENVIRONMENT_LIMITS,
 
   // arrays and groups
   ...BATCH_LIMITS,

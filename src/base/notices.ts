@@ -29,6 +29,12 @@ export const NOTICES = {
     'task.earlier_failures':
       'the exit code leaves out tasks that had already failed: {tasks}; `--since {hours}h` counts them',
     'task.input_unused': '{reader} no standard input; {advice}',
+    'environment.not_built':
+      '{node} could not build your Python environment: {cause}. The command runs without it{difference}',
+    'environment.incomplete': 'on {node}, your Python environment lacks {packages}',
+    'environment.old_node':
+      '{node} needs an update for your Python environment, so the command has the packages of its worker',
+    'environment.no_gpu': 'on {node}, {packages} cannot use the GPU of this task: {cause}',
     'task.advice': '{advice}',
   },
   changed: {

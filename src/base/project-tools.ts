@@ -1,3 +1,5 @@
+const NO_NODE_MODULE = /Cannot find (module|package) '[^./]|^sh: .*not found$/m
+
 /** Everything that `--files` knows about other programs by their names (ADR 0118). */
 export const PROJECT_TOOLS = {
   /** CMake and Meson write the absolute paths of the sources into this file of a build folder. */
@@ -28,6 +30,21 @@ export const PROJECT_TOOLS = {
   trackerName: /\bmlflow\b/i,
   trackerServerVariable: 'MLFLOW_TRACKING_URI',
   dependencyFiles: /^(requirements.*\.txt|pyproject\.toml|setup\.(py|cfg)|(environment|conda)\.ya?ml)$/,
+  /** The default of `setup-when`. */
+  lockFiles:
+    /^(requirements.*\.txt|pyproject\.toml|(environment|conda-lock)\.ya?ml|(uv|poetry|pdm|pixi|Pipfile|yarn|bun|Gemfile|composer|renv)\.lock|package(-lock)?\.json|pnpm-lock\.yaml|Manifest\.toml)$/,
+  /** For each of these files: the setup that installs its packages, and the error that shows their lack. */
+  setups: [
+    ['pnpm-lock.yaml', 'pnpm install', NO_NODE_MODULE],
+    ['yarn.lock', 'yarn install', NO_NODE_MODULE],
+    ['bun.lock', 'bun install', NO_NODE_MODULE],
+    ['package-lock.json', 'npm ci', NO_NODE_MODULE],
+    ['package.json', 'npm install', NO_NODE_MODULE],
+    ['Gemfile', 'bundle install', /Bundler::GemNotFound|cannot load such file|Could not find gem/],
+    ['composer.json', 'composer install', /vendor\/autoload\.php/],
+    ['renv.lock', "Rscript -e 'renv::restore()'", /there is no package called/],
+    ['Project.toml', "julia --project -e 'using Pkg; Pkg.instantiate()'", /Pkg\.instantiate/],
+  ],
   /** These need setuid, which has no effect in a user namespace. */
   setuidPrograms: /(?<![\w.-])(sudo|su|doas|podman|snap)(?![\w./-])/,
   /** ssh refuses these files if they belong to neither root nor the user, and in a user namespace root's files belong to nobody. */

@@ -211,6 +211,8 @@ export interface FileMaker {
 /** How a feature extends the CLI: its own commands, and hooks into the core commands. */
 export interface CliFeature extends SettingsContributor, TaskOptionsProvider {
   readonly commands?: CommandAdders
+  /** Adds to the request of a new task what only the user's shell knows. @param flags by the names that commander gives them. */
+  completeRequest?(cli: Cli, flags: object, request: RunRequest): Promise<RunRequest>
   /** Finds a task by name or id prefix. @returns `undefined` if the argument should be treated as a full task id. */
   findTask?(cli: Cli, typed: string, ends: boolean): Promise<TaskId | undefined>
   /** Shortens the task ids in the commands of a notice. @returns `undefined` at once if it has none, so that it is not delayed. */

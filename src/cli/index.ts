@@ -57,7 +57,13 @@ export { applyProjectOptions } from './project/project-options.ts'
 export { findRelaunchCommand } from './service/program.ts'
 export type { ServiceView } from './service/service-manager.ts'
 export { needsShell, wrapInShell } from './shell-command.ts'
-export { addTaskFlags, buildRunRequest, isCwdInNamedPath, type TaskFlags } from './task-request.ts'
+export {
+  addTaskFlags,
+  buildRunRequest,
+  completeRequest,
+  isCwdInNamedPath,
+  type TaskFlags,
+} from './task-request.ts'
 export { addTaskSelection, selectTasks, TASK_SINCE_MS_MAX, type TaskSelection } from './task-selection.ts'
 export { awaitBestEffort } from './unless-slow.ts'
 export { promptWithoutEcho } from './unseen-input.ts'

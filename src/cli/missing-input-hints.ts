@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs'
 import { isAbsolute, join } from 'node:path'
-import { quoteForShell } from '../base/index.ts'
+import { PROJECT_TOOLS, quoteForShell } from '../base/index.ts'
 import type { ExcludedPathView, RunRequest } from '../node/control/index.ts'
 import type { CliIo } from './io.ts'
 import { relativeToStart } from './render/file-notices.ts'
@@ -53,5 +53,23 @@ export function findMissingInputHint(
   }
   const missed = leftOut.find(isNamed)
   const path = missed && relativeToStart(missed, folder.inside)
-  return path && `${path} was not uploaded; \`--with ${quoteForShell([path])}\` uploads it`
+  return path
+    ? `${path} was not uploaded; \`--with ${quoteForShell([path])}\` uploads it`
+    : findPackageHint(request, errors)
+}
+
+function findPackageHint({ folder, environment, demand }: RunRequest, errors: string): string | undefined {
+  if (folder === undefined || folder.setup !== undefined) return undefined
+  const [, setup] =
+    PROJECT_TOOLS.setups.find(
+      ([file, , error]) => error.test(errors) && existsSync(join(folder.path, file)),
+    ) ?? []
+  if (setup !== undefined)
+    return `installed packages are not uploaded; the line \`setup = "${setup}"\` in populi.project.toml installs them on the worker`
+  if (!errors.includes('ModuleNotFoundError') || demand?.resources?.image !== undefined) return undefined
+  if (environment?.prefix !== undefined)
+    return `the command gets the packages of ${environment.prefix}; install it there, or use those of the worker with \`--no-environment\``
+  return environment
+    ? undefined
+    : 'the command had the Python packages of its worker; activate a virtual environment or a conda environment here, and it gets those'
 }

@@ -140,6 +140,14 @@ export function buildRunRequest(
   return request
 }
 
+/** Lets the features complete a request that has its variables. */
+export async function completeRequest(cli: Cli, flags: TaskFlags, built: RunRequest): Promise<RunRequest> {
+  let request = built
+  for (const feature of cli.features)
+    request = (await feature.completeRequest?.(cli, flags, request)) ?? request
+  return request
+}
+
 /** Adds the options that a missing command or a mount implies. @throws if they lack an image. */
 function applyImageOptions(
   flags: TaskFlags,

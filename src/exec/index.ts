@@ -31,6 +31,7 @@ export {
   type TaskMountPath,
   type UnkillableProcess,
 } from './execution.ts'
+export { findProgram } from './find-program.ts'
 export {
   checkFunctionName,
   type FunctionContext,

@@ -7,6 +7,7 @@ import { backupFeature } from './backup/index.ts'
 import { builtImagesFeature } from './built-images/index.ts'
 import { dashboardFeature } from './dashboard/index.ts'
 import { doctorFeature } from './doctor/index.ts'
+import { environmentsFeature } from './environments/index.ts'
 import type { Feature } from './feature.ts'
 import { filesFeature } from './files/index.ts'
 import { fleetFeature } from './fleet/index.ts'
@@ -36,6 +37,7 @@ export const FEATURES = [
   secretsFeature,
   filesFeature,
   samePathFeature,
+  environmentsFeature,
   liveFeature,
   artifactsFeature,
   keepersFeature,

@@ -141,7 +141,7 @@ export {
 export { PACKAGE_URL, VERSION } from './version.ts'
 export { executionIdOf } from './worker/execution-spec.ts'
 export { abbreviatePeerId } from './worker/reservations.ts'
-export { untilAborted } from './worker/steps/step.ts'
+export { type AttemptStep, type StepInit, type StepOutput, untilAborted } from './worker/steps/step.ts'
 export { Worker } from './worker/worker.ts'
 export type { WorkerAttempt } from './worker/worker-attempt.ts'
 export type { Executor, TaskFiles, TaskGpuAllocator } from './worker/worker-context.ts'

@@ -79,6 +79,8 @@ const reattachSchema = z.object({
   copy: z
     .object({ folder: z.string(), git: z.object({ commit: z.string(), isDirty: z.boolean() }).optional() })
     .optional(),
+  /** How the command has got its Python environment, as JSON. */
+  environment: z.string().optional(),
   /** Lines that precede the command's output. */
   notices: z.string(),
 })

@@ -1,6 +1,13 @@
 /** The work of a task: a command, or a call of a function that a program registered at its node. */
 import { z } from 'zod'
-import { imageBuildSchema, LIMITS, type NodeId, type PeerId, type TaskId } from '../base/index.ts'
+import {
+  imageBuildSchema,
+  LIMITS,
+  type NodeId,
+  type PeerId,
+  pythonEnvironmentSchema,
+  type TaskId,
+} from '../base/index.ts'
 
 const side = z.number().int().min(0).max(LIMITS.terminalSideMax)
 
@@ -97,6 +104,8 @@ const commandSchema = z.object({
   /** The id of a running execution to run inside. The command shares its folder, environment and GPUs, and ends with it. Never sent to older workers. */
   inside: z.string().min(1).max(LIMITS.idBytesMax).optional(),
   image_build: imageBuildSchema.optional(),
+  /** Workers before version 0.6 ignore it. */
+  environment: pythonEnvironmentSchema.optional(),
   /** The folder that is uploaded with the command. Never sent to older workers. */
   files: filesSchema.optional(),
 })

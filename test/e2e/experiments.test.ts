@@ -368,7 +368,7 @@ for seed in 1, 2, 3:
   model = net.make(); model.load_state_dict(torch.load(f"runs/{seed}.pt"))
   print("evaluated", model[1], seed, net.loss(model).item(), file=open("results.csv", "a"))`,
     )
-    const S = 'populi submit --files --keeper nas'
+    const S = 'populi submit --files --keeper nas --no-environment'
     const ids = await user.out(`echo runs > .gitignore; git init -qb main; git add .; git commit -qm baseline
       git checkout -qb idea; sed -i s/ReLU/Tanh/ net.py; git commit -qam idea; echo header > results.csv; cp -a . ../home
       busy=$(${S} -- sh -c '${until('go')}')

@@ -107,7 +107,16 @@ it('2 nodes: a folder for which the other node has no room is refused before any
 })
 
 it('2 nodes: a program that belongs to this machine is refused before anything travels', async () => {
-  const { stderr, code } = await populi('run', '--files', '--on', 'attic', '--', '.venv/bin/python', 'x.py')
+  const { stderr, code } = await populi(
+    'run',
+    '--files',
+    '--no-environment',
+    '--on',
+    'attic',
+    '--',
+    '.venv/bin/python',
+    'x.py',
+  )
   expect(stderr).toContain('.venv is specific to this machine and is not copied')
   expect(code).toBe(2)
 })

@@ -76,7 +76,7 @@ describe.skipIf(!hasMachines)('2 real nodes in one local network', () => {
   it.skipIf(!hasTorch)(
     'torchrun needs no option for an all-reduce, and the files of both come home',
     async () => {
-      const options = ['--on', 'Attic, desk', '--files']
+      const options = ['--on', 'Attic, desk', '--files', '--no-environment']
       const { out, err, code } = await populi(desk, 'run', ...options, '--', TORCHRUN, 'all_reduce.py')
       expect(code, err).toBe(0)
       expect(out).toContain('[attic] rank 0 of 2 has the sum 11\n')

@@ -126,11 +126,11 @@ class Household {
     return join(this.folder, machine === 'laptop' ? 'bin/laptop-populi' : 'bin/populi')
   }
 
-  /** Each line has a shell of its own, so the variable `id` passes through a file. */
+  /** Each line has a shell of its own, so the variable `id` and the active environment pass through a file. */
   async type(machine: Machine, line: string): Promise<string> {
     const variables = join(this.folder, 'variables')
     const populi = `populi() { '${this.programOf(machine)}' "$@"; }`
-    const script = `exec </dev/null; ${populi}; . '${variables}'; ${line}; echo "id=$id" >'${variables}'`
+    const script = `exec </dev/null; ${populi}; . '${variables}'; ${line}; { echo "id=$id"; [ -z "$VIRTUAL_ENV" ] || echo ". $VIRTUAL_ENV/bin/activate"; } >'${variables}'`
     const { stdout } = await promisify(execFile)('bash', ['-eo', 'pipefail', '-c', script], {
       cwd: join(this.folder, machine, 'project'),
       env: {

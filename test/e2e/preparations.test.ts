@@ -75,6 +75,18 @@ describe.skipIf(compiler === undefined)('3 real nodes', () => {
     expect(await user.out(`cat seen ../setups ${made}`)).toBe(`first\n${setups}`)
   })
 
+  it('a setup that ran ahead for a cancelled task with other variables runs again', async () => {
+    const { user, setUp } = await occupy()
+    await setUp('mkdir -p .venv; echo \\$FLAVOR >.venv/pyvenv.cfg')
+    const submit = (flavor: string) =>
+      user.out(`populi submit --gpus 1 --keeper here --env FLAVOR=${flavor} -- cat .venv/pyvenv.cfg`)
+    const wrong = await submit('wrong')
+    await user.until(`populi explain ${wrong}`, 'attic is ready for it')
+    await user.does(`populi cancel ${wrong}`)
+    const id = await submit('right')
+    expect(await user.out(`touch ../go; populi wait ${id} >&2; populi logs ${id}`)).toBe('right')
+  })
+
   it('a setup that fails says why while its task waits', async () => {
     const { user, submit, setUp } = await occupy()
     await setUp('echo no such package; exit 3')

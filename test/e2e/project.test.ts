@@ -83,7 +83,7 @@ describe('2 real nodes run the commands of a folder with a populi.project.toml',
     await mkdir(join(environment, 'bin'), { recursive: true })
     await writeFile(join(environment, 'pyvenv.cfg'), '')
     const program = ['.venv/bin/tool']
-    await project('on = "b"')
+    await project('on = "b"\nno-environment = true')
     const refused = await populi(program)
     expect(refused).toMatchObject({ code: 2, out: '' })
     expect(refused.err).toMatch('populi: .venv is specific to this machine and is not copied\n')

@@ -18,7 +18,17 @@ import { typedIn } from './support/mesh.ts'
 
 const BIN = fileURLToPath(new URL('../../node_modules/.cache/python/bin', import.meta.url))
 const PYTHON = join(BIN, 'python')
-const ON_BOTH = ['--on', 'desk,attic', '--cores', '1', '--memory', '2GiB', '--files', '--ray']
+const ON_BOTH = [
+  '--on',
+  'desk,attic',
+  '--cores',
+  '1',
+  '--memory',
+  '2GiB',
+  '--files',
+  '--no-environment',
+  '--ray',
+]
 const REPORT = {
   ranks: ['0/2', '1/2'],
   cores: 2,
@@ -221,7 +231,16 @@ describe.skipIf(!canRun)('2 real nodes with a real Ray', () => {
     const [, script, program = ''] = /## Dask.*?```sh\n(.*?)```.*?```python\n(.*?)```/s.exec(page) ?? []
     await writeFile(join(project, 'dask.sh'), `PATH=${BIN}:$PATH\n${script}`)
     await writeFile(join(project, 'analyse.py'), program)
-    const { code, out, err } = await populi('run', '--machines', '2', '--files', '--', 'sh', 'dask.sh')
+    const { code, out, err } = await populi(
+      'run',
+      '--machines',
+      '2',
+      '--files',
+      '--no-environment',
+      '--',
+      'sh',
+      'dask.sh',
+    )
     expect(code, err).toBe(0)
     expect(out).toMatch(/\b6\n/)
   })

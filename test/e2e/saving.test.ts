@@ -94,7 +94,11 @@ describe.skipIf(compiler === undefined)('2 real nodes', () => {
     const game = spawn('cat')
     onTestFinished(() => void game.kill())
     const steps = ['10', '20', '30']
-    const { id } = await submit(['--gpus=2', '--checkpoint=ck'], [PYTHON, TRAINING, ...steps], 'begins')
+    const { id } = await submit(
+      ['--gpus=2', '--checkpoint=ck', '--no-environment'],
+      [PYTHON, TRAINING, ...steps],
+      'begins',
+    )
     for (const step of steps) {
       await untilSaid(['logs', id], `reached ${step}`)
       driver.set([

@@ -38,6 +38,8 @@ const TASKS: Record<string, Record<string, Sample>> = {
     pull: [true, true],
     mount: ['data:/data:ro', ['data:/data:ro']],
     gpus: ['1', 1],
+    'gpu-model': ['card', 'card'],
+    'min-compute': ['8.0', '8.0'],
     'gpu-kind': ['any', 'any'],
     'min-vram': ['1GiB', 1024],
     'min-driver': ['500', '500'],
@@ -86,6 +88,11 @@ const TASKS: Record<string, Record<string, Sample>> = {
     'at-once': ['3', 3, 'task.array.atOnce'],
     'max-failures': ['2', 2, 'task.array.maxFailures'],
     keeper: ['here', 'here', 'task.keeper'],
+    'no-environment': [
+      true,
+      expect.not.objectContaining({ environment: expect.anything() }),
+      'worker.command',
+    ],
   },
   list: {
     on: ON,
@@ -94,6 +101,7 @@ const TASKS: Record<string, Record<string, Sample>> = {
     'shared-folder': [true, ANY_TEXT, 'worker.command.files.shared'],
     after: ['earlier:any', true, 'request.after.0.anyEnd'],
     'no-same-path': [true, true],
+    environment: ['venv', ANY_TEXT, 'worker.command.environment.packages'],
   },
   everywhere: { label: ['big', ['big']], everywhere: [true, ['attic'], 'task.array.machines'] },
   group: {
@@ -120,7 +128,7 @@ const spyFeature = defineFeature({
           return request
         },
         recordFields: () => ({
-          gpus: [{ uuid: 'GPU-1', name: 'card', memory_mib: 8192, state: 'free' as const }],
+          gpus: [{ uuid: 'GPU-1', name: 'card', memory_mib: 8192, compute: '8.9', state: 'free' as const }],
           gpu_free_mib: [8192],
           nvidia_driver_version: '550.54',
           cuda_driver_version: '12.4',
@@ -189,7 +197,8 @@ const toToml = (given: Given) =>
 
 function makeFolder() {
   const cwd = join(mkdtempSync(join(root, 'user-')), 'project')
-  mkdirSync(cwd)
+  mkdirSync(join(cwd, 'venv/lib/python3.12/site-packages'), { recursive: true })
+  writeFileSync(join(cwd, 'venv/pyvenv.cfg'), 'version = 3.12.1')
   writeFileSync(join(cwd, 'lines'), 'first\nsecond\n')
   writeFileSync(join(cwd, 'variables'), 'B=2\n')
   return cwd
@@ -225,8 +234,8 @@ async function callTool(cwd: string, given: Given) {
     begunMs: performance.now(),
     inTurn: <Result>(work: () => Result) => work(),
   }
-  const named = Object.fromEntries(given.map(([name, typed]) => [name.replaceAll('-', '_'), typed]))
-  const run = async () => buildTools(TABLE)['submit']?.run(call, { command: 'true', ...named })
+  const values = Object.fromEntries(given.map(([name, typed]) => [name.replaceAll('-', '_'), typed]))
+  const run = async () => buildTools(TABLE)['submit']?.run(call, { command: 'true', ...values })
   return (await run().then(JSON.stringify, String)).replaceAll('_', '-')
 }
 

@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
@@ -42,6 +42,24 @@ describe.skipIf(compiler === undefined).each(SINCE_0_5)(
       },
       600_000,
     )
+
+    it.each([
+      ['worker', ['run', '--on', 'attic']],
+      ['keeper', ['submit', '--on', 'desk', '--keeper', 'attic']],
+    ])('an older %s runs a command without its Python environment, and that is said', async (_, words) => {
+      const folder = mkdtempSync(join(released.folder, 'project-'))
+      mkdirSync(join(folder, 'venv/lib/python3.12/site-packages'), { recursive: true })
+      writeFileSync(join(folder, 'venv/pyvenv.cfg'), 'version = 3.12.1')
+      const { code, err } = await desk.call(
+        [...words, '--files', '--environment', 'venv', '--', 'true'],
+        '',
+        folder,
+      )
+      expect([code, err]).toEqual([
+        0,
+        expect.stringContaining('attic needs an update for your Python environment'),
+      ])
+    })
 
     it('an older worker gets no task that names a model', async () => {
       await expect(desk.cli(['run', '--on', 'attic', '--gpu-model', '4090', '--', 'true'])).rejects.toThrow(

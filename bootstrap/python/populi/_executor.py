@@ -8,6 +8,7 @@ import functools
 import itertools
 import math
 import os
+import re
 import secrets
 import threading
 import weakref
@@ -16,10 +17,10 @@ from types import TracebackType
 from typing import Any, Literal, NamedTuple, ParamSpec, TypeVar
 
 from ._freezer import Checked
-from ._node import Env, Option, prepare, say
+from ._node import Env, Error, Option, prepare, say
 from ._pool import Future, Pool, PoolOptions
 from ._script import run_chunk
-from ._start import command
+from ._start import command, find_environment
 
 _T = TypeVar("_T")
 _P = ParamSpec("_P")
@@ -77,7 +78,14 @@ class Executor(futures.Executor):
         if max_workers > _WORKERS_MAX:
             raise ValueError(f"max_workers must be from 1 to {_WORKERS_MAX}, not {max_workers}")
         options.update(gpus=gpus, min_vram=min_vram, on=on, files=files)
-        node, request = prepare(["python"], env or {}, options)
+        own = {"environment": find_environment() if python is None else False}
+        try:
+            node, request = prepare(["python"], env or {}, own | options)
+        except Error as error:
+            # The program `populi` is older than this package.
+            if not re.search("unknown option.*environment", str(error)):
+                raise
+            node, request = prepare(["python"], env or {}, options)
         for name in _ONLY_FOR_SUBMIT:
             if options.get(name) or (name == "machines" and request.get(name)):
                 raise ValueError(f"an Executor cannot use `{name}`; populi.submit can")

@@ -72,7 +72,7 @@ def _flags(options: Mapping[str, Option]) -> Iterator[str]:
         elif flag == "gpus" and isinstance(value, bool):
             yield f"--gpus={int(value)}"
         elif isinstance(value, bool):
-            negated = flag in ("wait", "project")
+            negated = flag in ("wait", "project", "environment")
             if value != negated:
                 yield f"--no-{flag}" if negated else f"--{flag}"
         elif isinstance(value, Sequence) and not isinstance(value, str):

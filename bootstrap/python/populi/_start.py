@@ -28,12 +28,19 @@ boot["boot"](start)
 _READ_START = "import json, sys; start = json.load(sys.stdin); exec(start['code'])"
 
 
+def find_environment() -> str | None:
+    """The folder of this process's virtual environment or conda environment, if it has one."""
+    prefix = Path(sys.prefix)
+    is_one = (prefix / "pyvenv.cfg").exists() or (prefix / "conda-meta").exists()
+    return sys.prefix if is_one else None
+
+
 def command(python: str | Sequence[str] | None, folder: Json | None) -> list[str]:
     """The command of a warm process. It gets its code and its keys on standard input."""
     if python is not None:
         return [*([python] if isinstance(python, str) else python), "-u", "-c", _READ_START]
     own = [] if folder is None else [os.path.relpath(".venv/bin/python", folder.get("inside", "."))]
-    choices = " ".join([*own, f"python{VERSION}", "python3"])
+    choices = " ".join(["${POPULI_ENVIRONMENT_PATH:+python}", *own, f"python{VERSION}", "python3"])
     script = f'for p in {choices}; do command -v $p >/dev/null && break; done; exec $p -u -c "$0"'
     return ["/bin/sh", "-c", script, _READ_START]
 

@@ -18,7 +18,7 @@ export const FILE_TRANSFER_ERRORS = {
     '{path} is specific to this machine and is not copied',
     400,
     2,
-    'let `setup = "uv sync"` in populi.project.toml make one there, and run `uv run train.py`',
+    'let a line such as `setup = "npm ci"` in populi.project.toml make one there; a Python environment needs none, unless you say `--no-environment`',
   ),
   'files.no_same_path': entry(
     'the command needs its folder at {path}, but {node} cannot mount it there: {cause}; {hint}, or add `--no-same-path` if the path does not matter',

@@ -52,7 +52,7 @@ export const TASK_ERRORS = {
     '`populi explain {taskId}` says what it waits for',
   ),
   'task.groups_off': entry(
-    'tasks on several machines are a pilot, which is switched off on this node',
+    'tasks on several machines are a pilot, which is switched off on the node that would keep this one',
     409,
     4,
     '`populi run --everywhere -- COMMAND` runs a separate copy on each machine. For one task on several, stop the node with `populi down`, and start it with `populi up --groups`; in populi.toml, that is `groups = true` under `[placement]`',

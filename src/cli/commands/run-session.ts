@@ -70,6 +70,7 @@ export class RunSession {
   /** The end of the command's error output, which may name what it has missed. */
   private errorTail = ''
   private leftOut: readonly ExcludedPathView[] = []
+  private readonly pulls = new Set<string>()
   private hasOutputGap = false
   private longRun: NodeJS.Timeout | undefined
   private lastWhy: string | undefined
@@ -176,9 +177,13 @@ export class RunSession {
 
   /** Prints one permanent line for an image pull. On a terminal, a progress line follows below it. */
   private async tellPull({ image, engine, line, node }: Extract<RunEvent, { type: 'pull' }>): Promise<void> {
-    if (line !== '') return await this.filesLine.replace(line)
-    await this.filesLine.clear()
-    await this.tell(`${node ?? this.node ?? 'the worker'} is fetching ${image} with ${engine}`, 'cyan')
+    const text = `${node ?? this.node ?? 'the worker'} is fetching ${image} with ${engine}`
+    if (!this.pulls.has(text)) {
+      this.pulls.add(text)
+      await this.filesLine.clear()
+      await this.tell(printable(text), 'cyan')
+    }
+    if (line !== '') await this.filesLine.replace(line)
   }
 
   private async report(event: RunEvent): Promise<void> {

@@ -8,7 +8,13 @@ import { warnAboutUnreplacedPaths } from '../path-warnings.ts'
 import { applyProjectOptions } from '../project/project-options.ts'
 import { renderExplanation } from '../render/explanation.ts'
 import { formatUploadList } from '../render/files.ts'
-import { addTaskArguments, buildRunRequest, SHORT_HELP_OPTIONS, type TaskFlags } from '../task-request.ts'
+import {
+  addTaskArguments,
+  buildRunRequest,
+  completeRequest,
+  SHORT_HELP_OPTIONS,
+  type TaskFlags,
+} from '../task-request.ts'
 import { runWithRemoteTerminal } from '../terminal-session.ts'
 import { addTaskVariables } from '../variable-options.ts'
 import { RunSession } from './run-session.ts'
@@ -36,7 +42,7 @@ export function addRunCommand(cli: Cli, program: Command): void {
     run: async (typed, argv) => {
       const options = await applyProjectOptions(cli, command, 'run', typed)
       const single = await addTaskVariables(cli.io, options, buildRunRequest(cli, options, argv))
-      const request = await applyArrayOptions(cli, options, single)
+      const request = await applyArrayOptions(cli, options, await completeRequest(cli, options, single))
       if (request.array !== undefined) {
         refuseConflictingOptions('an array', { '--tty': options.tty, '--interactive': options.interactive })
         await checkNodeSupportsOptions(cli, { '--array': true }, '0.3')

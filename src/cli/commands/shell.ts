@@ -1,11 +1,11 @@
 import type { Command } from 'commander'
-import { resourcesSchema } from '../../base/index.ts'
+import { LOGIN_SHELL_SCRIPT, resourcesSchema } from '../../base/index.ts'
 import type { RunRequest } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { checkNodeSupportsRequest } from '../older-node.ts'
 import { applyProjectOptions } from '../project/project-options.ts'
 import { printable } from '../render/text.ts'
-import { addTaskFlags, buildRunRequest, type TaskFlags } from '../task-request.ts'
+import { addTaskFlags, buildRunRequest, completeRequest, type TaskFlags } from '../task-request.ts'
 import { runWithRemoteTerminal } from '../terminal-session.ts'
 import { addTaskVariables } from '../variable-options.ts'
 
@@ -38,11 +38,13 @@ export function addShellCommand(cli: Cli, program: Command): void {
       const hasFolder = (options.files ?? options.with ?? options.keep ?? options.checkpoint) !== undefined
       const all = hasFolder ? await applyProjectOptions(cli, command, 'shell', options) : options
       const argv = all.image === undefined ? LOGIN_SHELL : IMAGE_SHELL
-      const request = await addTaskVariables(
+      const built = await addTaskVariables(
         cli.io,
         all,
         buildRunRequest(cli, { ...all, on: node ?? all.on }, argv),
       )
+      const whole = await completeRequest(cli, all, built)
+      const request = whole.environment ? { ...whole, argv: ['sh', '-c', LOGIN_SHELL_SCRIPT] } : whole
       await checkNodeSupportsRequest(cli, request)
       if (!cli.json) await printHints(cli, request)
       cli.exitCode = await runWithRemoteTerminal(cli, request)

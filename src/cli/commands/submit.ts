@@ -21,7 +21,13 @@ import { listUploadNotices } from '../render/file-notices.ts'
 import { formatFileCountAndSize, formatUploadSummary } from '../render/files.ts'
 import { formatKeeperNote, formatTaskEndClause } from '../render/task.ts'
 import { duration } from '../render/time.ts'
-import { addTaskArguments, buildRunRequest, SHORT_HELP_OPTIONS, type TaskFlags } from '../task-request.ts'
+import {
+  addTaskArguments,
+  buildRunRequest,
+  completeRequest,
+  SHORT_HELP_OPTIONS,
+  type TaskFlags,
+} from '../task-request.ts'
 import { addTaskVariables } from '../variable-options.ts'
 
 function keeperText(task: TaskView, request: RunRequest): string | undefined {
@@ -91,7 +97,7 @@ async function buildSubmission(
   const all = await applyProjectOptions(cli, command, 'submit', options)
   const single = await addTaskVariables(cli.io, all, buildRunRequest(cli, all, argv))
   const request = {
-    ...(await applyArrayOptions(cli, all, single)),
+    ...(await applyArrayOptions(cli, all, await completeRequest(cli, all, single))),
     ...(single.keeper === '' && { keeper: undefined }),
   }
   const after = new Map<TaskId, boolean>()

@@ -1,8 +1,8 @@
 /** Reads `populi.project.toml` with the option parsers of `populi run`, so that both accept the same values. */
-import { statSync } from 'node:fs'
+import { readdirSync, statSync } from 'node:fs'
 import { isAbsolute, relative, resolve, sep } from 'node:path'
 import type { Option } from 'commander'
-import { CodedError, describeFileError, LIMITS } from '../../base/index.ts'
+import { CodedError, describeFileError, LIMITS, PROJECT_TOOLS } from '../../base/index.ts'
 import { findClosestWord, formatValueForError } from '../../base/values/index.ts'
 import { TomlOptionParser } from './option-values.ts'
 
@@ -95,7 +95,7 @@ export class ProjectReader {
   /** Resolves relative paths against the project folder. */
   private placed(key: string, text: string): string {
     if (['with', 'keep', 'live', 'env-file'].includes(key)) return resolve(this.root, this.inside(key, text))
-    return key === 'cwd' && !text.startsWith('@') ? resolve(this.root, text) : text
+    return key === 'environment' || (key === 'cwd' && !text.startsWith('@')) ? resolve(this.root, text) : text
   }
 
   private setup(run: unknown, when: unknown, gpus: unknown): ProjectSetup | undefined {
@@ -114,8 +114,17 @@ export class ProjectReader {
     return {
       run,
       ...(gpus === false && { gpus }),
-      when: when === undefined ? [] : this.values.texts(SETUP_WHEN, when).map((one) => this.fileInside(one)),
+      when:
+        when === undefined
+          ? this.listLockFiles()
+          : this.values.texts(SETUP_WHEN, when).map((one) => this.fileInside(one)),
     }
+  }
+
+  private listLockFiles(): readonly string[] {
+    return readdirSync(this.root)
+      .filter((name) => PROJECT_TOOLS.lockFiles.test(name))
+      .sort()
   }
 
   /** Returns `path` relative to the project folder, and throws unless it is inside that folder. */

@@ -1,6 +1,6 @@
 /** The notices that follow from the view of a task. */
 
-import { relative } from 'node:path'
+import { basename, relative } from 'node:path'
 import {
   bundleNameOf,
   type Conflict,
@@ -12,6 +12,7 @@ import {
   type NoticeCode,
   notice,
   type Outcome,
+  PROJECT_TOOLS,
   quoteForShell,
   type Receipt,
 } from '../../base/index.ts'
@@ -25,7 +26,11 @@ type Folder = NonNullable<TaskView['folder']>
 export function listUploadNotices(sent: NonNullable<Folder['sent']>, start = ''): Notice[] {
   const paths = sent.leftOut.filter(({ isNew }) => isNew).map((one) => relativeToStart(one, start))
   const options = quoteForShell(paths.slice(0, NAMED_MAX).flatMap((path) => ['--with', path]))
-  const advice = `\`${options}\` uploads ${paths.length === 1 ? 'it' : 'those'}`
+  const envFile = paths.find((path) => PROJECT_TOOLS.envFiles.test(path))
+  const refusal = envFile
+    ? `, and a line \`${basename(envFile)}\` in .populiignore keeps it here without this notice`
+    : ''
+  const advice = `\`${options}\` uploads ${paths.length === 1 ? 'it' : 'those'}${refusal}`
   return [...fromWarnings(sent), ...notice('files.not_uploaded', { cause: '', paths, advice })]
 }
 

@@ -15,3 +15,4 @@ export const filesFeature = defineFeature({
 export { areNested, areOverlapping } from './core/index.ts'
 export type { FileTransfers, WorkerCopies } from './node/index.ts'
 export type { KeeperFiles } from './node/keeper-files.ts'
+export type { TaskCache } from './node/kept-files-manager.ts'

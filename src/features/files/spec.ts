@@ -79,6 +79,8 @@ export const storedFilesViewSchema = z.lazy(() =>
         unusedMs: count,
         isTaken: z.boolean(),
         isOfServer: optional(z.boolean()),
+        /** It is no copy of a folder, and `name` says what it is, such as a Python environment. */
+        isCache: optional(z.boolean()),
       }),
     ),
     /** Results that their submitter has not downloaded yet. */

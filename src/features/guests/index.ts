@@ -10,3 +10,5 @@ export const guestsFeature = defineFeature({
   load: () => import('./node/index.ts'),
   commands: { guests: addGuests },
 })
+
+export { GUEST_DEFAULT_ENV } from './core/variables.ts'

@@ -15,6 +15,7 @@ import type { MetricFamily } from '../events/metric-family.ts'
 import type { PlacementFilter, WakeableMachines } from '../submitter/candidates.ts'
 import type { ResultDownloadService, SubmitterContext } from '../submitter/submitter-context.ts'
 import type { TaskSecretStore } from '../submitter/task-secrets.ts'
+import type { AttemptStep, StepInit } from '../worker/steps/step.ts'
 import type { Executor, PrestartHook, TaskFiles } from '../worker/worker-context.ts'
 
 export interface Hooks {
@@ -61,6 +62,8 @@ export interface Hooks {
   readonly admit?: (request: RunRequest) => RunRequest
   readonly filter?: PlacementFilter
   readonly prestart?: PrestartHook
+  /** The feature's steps of an attempt or a preparation, for work that takes time. */
+  readonly steps?: (init: StepInit) => readonly AttemptStep[]
   /** Replaces steps of the worker's handling of uploaded folders, and calls the given ones. Called once, after all features were created. */
   readonly wrapTaskFiles?: (files: TaskFiles) => Partial<TaskFiles>
 

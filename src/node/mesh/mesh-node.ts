@@ -471,6 +471,7 @@ export class MeshNode {
       executor: { run: (...all) => (this.hooks.one('executor') ?? this.init.executor).run(...all) },
       files: () => this.hooks.taskFiles ?? NOOP_TASK_FILES,
       prestartHooks: () => this.hooks.all('prestart'),
+      featureSteps: (init) => this.hooks.all('steps').flatMap((list) => list(init)),
       guestRefusal: (submitter) => this.hooks.one('guests')?.refusal(submitter),
       isGuest: (peer) => this.isGuest(peer),
       confine: (record, spec) => this.hooks.one('guests')?.confine(record, spec) ?? spec,

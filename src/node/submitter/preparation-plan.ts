@@ -1,6 +1,13 @@
 /** Chooses the waiting tasks that are prepared, and their workers (ADR 0126). */
 
-import { isServer, LIMITS, type PeerId, type TaskId } from '../../base/index.ts'
+import {
+  isInstallerVariable,
+  isServer,
+  LIMITS,
+  type PeerId,
+  type PythonEnvironment,
+  type TaskId,
+} from '../../base/index.ts'
 import type { Candidate } from '../../placement/index.ts'
 import {
   commandOf,
@@ -31,9 +38,18 @@ function findFolderToPrepare(record: TaskRecord): UploadedFolder | undefined {
   return isSmall && findEarlySetup(record) === undefined ? undefined : folder
 }
 
+/** A build that may need a secret has to wait for the attempt. The uploaded packages need no build. */
+function findEnvironmentToPrepare({ work }: TaskRecord): PythonEnvironment | undefined {
+  const { environment, secrets = {} } = commandOf(work) ?? {}
+  const isBuilt = (environment?.packages ?? environment?.tools) !== undefined
+  return isBuilt && !Object.keys(secrets).some(isInstallerVariable)
+    ? { ...environment, local: undefined }
+    : undefined
+}
+
 export function needsPreparation(record: TaskRecord): boolean {
   const { gpus = 0, image } = record.demand.resources ?? {}
-  return gpus > 0 && (image ?? findFolderToPrepare(record)) !== undefined
+  return gpus > 0 && (image ?? findFolderToPrepare(record) ?? findEnvironmentToPrepare(record)) !== undefined
 }
 
 /** The members of an array share one preparation, unless each has its own snapshot. */
@@ -46,9 +62,12 @@ export const readPreparationSlot = (record: TaskRecord): string =>
 
 export function describeForPreparation(record: TaskRecord): PreparationRequest['task'] {
   const [folder, setup] = [findFolderToPrepare(record), findEarlySetup(record)]
-  const { env = {}, timeout_ms } = (folder && setup && commandOf(record.work)) || {}
+  const environment = findEnvironmentToPrepare(record)
+  const { env = {}, timeout_ms } = ((environment ?? (folder && setup)) && commandOf(record.work)) || {}
   return {
-    work: { command: { argv: ['true'], env, timeout_ms, files: folder && { ...folder, setup } } },
+    work: {
+      command: { argv: ['true'], env, timeout_ms, environment, files: folder && { ...folder, setup } },
+    },
     resources: record.demand.resources ?? {},
   }
 }

@@ -29,7 +29,7 @@ export function buildRetryRequest(
   const blocker = isReplaced ? undefined : blockerOf(record, command)
   if (blocker !== undefined) throw refused(blocker)
   if (onlyFailed && record.state === 'completed') throw refused('it has completed')
-  const { argv, cwd, env, timeout_ms: timeoutMs, files } = command
+  const { argv, cwd, env, timeout_ms: timeoutMs, files, environment } = command
   // Drop the launcher token from the secrets, because the new task gets a fresh one.
   const { [LAUNCHER_TOKEN_VARIABLE]: _, ...secrets } = command.secrets ?? {}
   const { inside, setup, checkpoint } = files ?? {}
@@ -42,6 +42,7 @@ export function buildRetryRequest(
     on,
     demand,
     fallback,
+    ...(environment && { environment }),
     ...(Object.keys(secrets).length > 0 && { secrets, secretValues }),
     ...pickLauncherFields(group),
     keeper: isReplaced && record.endedUnixMs === undefined ? 'here' : record.keeper,

@@ -25,6 +25,7 @@ export function buildTaskWork(
     | 'input'
     | 'isConnection'
     | 'imageBuild'
+    | 'environment'
     | 'terminal'
     | 'inside'
     | 'folder'
@@ -47,6 +48,7 @@ export function buildTaskWork(
     ...(request.input === true ? { input: true } : {}),
     ...(request.isConnection === true && { connection: true }),
     ...(request.imageBuild && { image_build: request.imageBuild }),
+    ...(request.environment && { environment: request.environment }),
     ...(request.terminal === undefined ? {} : { terminal: request.terminal }),
     ...(request.inside === undefined ? {} : { inside: request.inside }),
     ...(request.folder === undefined

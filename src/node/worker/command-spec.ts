@@ -40,10 +40,16 @@ export function assembleCommand(
   let notices = outputs.map((one) => one.notices ?? '').join('')
   const owner = around ?? record
   // The image id is passed so that the folder's setup runs again when the image changes.
-  const env =
-    image === undefined ? asked.env : { ...image.nonShellEnv, ...asked.env, POPULI_IMAGE_ID: image.id }
-  const argv = image === undefined ? asked.argv : applyImageEntrypoint(asked.argv, record.resources, image)
-  const inFolder = context.files().inFolder(record, around, { ...asked, argv, env })
+  const adapted = image && {
+    ...asked,
+    argv: applyImageEntrypoint(asked.argv, record.resources, image),
+    env: { ...image.nonShellEnv, ...asked.env, POPULI_IMAGE_ID: image.id },
+  }
+  const inFolder = context.files().inFolder(
+    record,
+    around,
+    outputs.reduce((command, { adapt }) => adapt?.(command) ?? command, adapted ?? asked),
+  )
   const { cwd } = runsImageDefaultCommand(asked, record.resources) ? asked : inFolder
   if (cwd !== inFolder.cwd)
     notices += `populi: without a command, the image starts in its own working folder; only files in ${inFolder.cwd} are downloaded\n`
@@ -61,6 +67,9 @@ export function assembleCommand(
   const own = [
     ...context.files().foldersOf(owner),
     ...outputs.flatMap(({ folders = [] }) => folders.map((path) => ({ path }))),
+    ...outputs.flatMap(({ readOnlyFolders = [] }) =>
+      readOnlyFolders.map((path) => ({ path, isReadOnly: true })),
+    ),
   ]
   const named = (owner.resources?.paths ?? []).map((name) => ({
     path: present(context.config.paths[name], 'a named path'),

@@ -41,6 +41,7 @@ import type { Scheduler, Transport } from '../transport/ports.ts'
 import type { TaskMessageChannel } from '../transport/task-link.ts'
 import type { WorkerRankRegistry } from './group-seats.ts'
 import type { OfferJournal } from './offer-journal.ts'
+import type { AttemptStep, StepInit } from './steps/step.ts'
 
 /** Runs commands: the guardian, or its replacement in a simulation. */
 export interface Executor {
@@ -200,6 +201,7 @@ export interface WorkerContext {
   readonly devices: TaskGpuAllocator
   readonly reservations: { readonly hasWorkAhead: boolean }
   readonly files: () => TaskFiles
+  readonly featureSteps?: (init: StepInit) => readonly AttemptStep[]
   readonly prestartHooks?: () => readonly PrestartHook[]
   readonly config: Pick<NodeConfig, 'paths' | 'bindsTasks' | 'commandsEnv' | 'gpuIndices' | 'runsNoCommands'>
   readonly groups?: WorkerRankRegistry
@@ -228,6 +230,8 @@ export interface WorkerContext {
   readonly taskAround: (execution: string, submitter: PeerId) => OfferRecord | undefined
   readonly fatal: (error: CodedError) => void
 }
+
+export type WorkerStepInit = StepInit & { readonly context: WorkerContext }
 
 /** Time allowed after KILL to prove that no process is left: enough for a few reads of the process table on a busy machine. */
 export const TERMINATION_PROOF_MS = 250

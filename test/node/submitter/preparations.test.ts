@@ -170,3 +170,11 @@ test('a task waits for a busy worker after the free one could not run its contai
   await untilEnded(await submit('b', 1, 1))
   expect([tries, readOrder('attic')]).toEqual([1, 'a b'])
 })
+
+test('a task goes to a slower worker if the faster one could not prepare it', async () => {
+  await start({ desk: [300], attic: [100] })
+  const prepare = () => Promise.reject(new CodedError('environment.build_failed', { reason: 'no network' }))
+  mesh.get('desk').node.hooks.add({ steps: () => [{ prepare, start: () => ({}) }] })
+  await untilEnded(await submit('a', 1, 10))
+  expect([readOrder('desk'), readOrder('attic')]).toEqual(['', 'a'])
+})

@@ -28,8 +28,8 @@ export function formatKeptFiles(
   display: Parameters<typeof renderTable>[2],
 ): string {
   const rows: readonly Row[] = [
-    ...copies.map(({ name, of, files, bytes, unusedMs, isTaken, isOfServer }) => ({
-      what: `folder ${name}${of === undefined ? '' : ` of ${of}`}`,
+    ...copies.map(({ name, of, files, bytes, unusedMs, isTaken, isOfServer, isCache }) => ({
+      what: isCache ? name : `folder ${name}${of === undefined ? '' : ` of ${of}`}`,
       files,
       bytes,
       ageMs: unusedMs,

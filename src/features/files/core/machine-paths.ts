@@ -29,7 +29,7 @@ const DISPOSABLE: ReadonlySet<string> = new Set([
 const MACHINE_NAMES: ReadonlySet<string> = new Set([
   ...REPOSITORIES,
   ...DISPOSABLE,
-  ...['node_modules', '.cache', '.tox', '.nox', '.direnv'],
+  ...['node_modules', '.cache', '.tox', '.nox', '.direnv', '.pixi'],
 ])
 
 /** Marks a folder as a cache (https://bford.info/cachedir/). Cargo writes one into `target`. */

@@ -76,6 +76,7 @@ type FilesService = {
   readonly keeperFiles: KeeperFiles
   readonly transfers: FileTransfers
   readonly workerCopies: WorkerCopies
+  readonly kept: Pick<KeptFilesManager, 'caches' | 'cleanUp'>
 }
 
 export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesService> {
@@ -187,7 +188,7 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
     ...parts,
     submitter,
     keeperFiles,
-    lacksSharing: (peer) => features.lacks(peer, 'shared_folders'),
+    lacks: (peer, feature) => features.lacks(peer, feature),
   })
   serveFiles({
     ...parts,
@@ -217,6 +218,7 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
     folders: home,
     service: {
       keeperFiles,
+      kept,
       workerCopies: taskFiles,
       transfers: {
         client,

@@ -4,7 +4,7 @@ import { type ClockSpan, type Logger, type PeerId, type TaskId, toCodedError } f
 import { type EventSink, findInboundAccessError, type Scheduler } from '../../../node/index.ts'
 import type { Rpc } from '../../../node/peers/index.ts'
 import { taskIdFromResultsId } from '../core/index.ts'
-import type { FilesClient, StoredFilesListing } from '../process/index.ts'
+import type { FilesClient, FilesOpRequest, StoredFilesListing } from '../process/index.ts'
 import type { StoredFilesRequest, StoredFilesView } from '../spec.ts'
 import { FilePeers, type FilePeersInit } from './file-peers.ts'
 import { LIST_KEPT_FILES } from './messages.ts'
@@ -35,7 +35,15 @@ interface KeptByNodesInit extends FilePeersInit {
   readonly foldersInUse?: () => readonly string[]
 }
 
+/** Folders that another feature keeps for tasks, and can make again. */
+export interface TaskCache {
+  list(): NonNullable<FilesOpRequest<'kept'>['caches']>
+  /** Skips a folder that is not its own, or that a task has taken meanwhile. */
+  delete(folders: readonly string[]): Promise<void>
+}
+
 export class KeptFilesManager {
+  readonly caches: TaskCache[] = []
   private readonly init: KeptByNodesInit
   private readonly nodes: FilePeers
   /** The free space that this node advertises in its record; `undefined` until it has been measured. */
@@ -75,7 +83,9 @@ export class KeptFilesManager {
       folders: this.init.foldersInUse?.(),
       copiesMin,
       clockSpans: this.init.clockSpans(),
+      caches: this.caches.flatMap((one) => one.list()),
     })
+    for (const cache of this.caches) await cache.delete(done?.caches ?? [])
     for (const execution of done?.results ?? [])
       events.record({
         kind: 'task',
@@ -101,7 +111,10 @@ export class KeptFilesManager {
   }
 
   private async measure(): Promise<StoredFilesListing> {
-    const kept = await this.init.client.call('kept', { clockSpans: this.init.clockSpans() })
+    const kept = await this.init.client.call('kept', {
+      clockSpans: this.init.clockSpans(),
+      caches: this.caches.flatMap((one) => one.list()),
+    })
     this.mayGrow = kept.results.length > 0 || kept.copies.some(({ isTaken }) => isTaken)
     this.advertise(kept.roomBytes)
     return kept
@@ -132,10 +145,10 @@ export class KeptFilesManager {
     const since = (unixMs: number): number => Math.max(0, clock.wall() - unixMs)
     return {
       node: this.nodes.nameOf(transport.self),
-      copies: copies.map(({ id, name, files, bytes, usedUnixMs, isTaken, isOfServer }) => {
+      copies: copies.map(({ id, name, files, bytes, usedUnixMs, isTaken, isOfServer, isCache }) => {
         const owner = findWorkspaceOwner(id, peers())
         const of = owner && this.nodes.nameOf(owner)
-        return { name, of, files, bytes, unusedMs: since(usedUnixMs), isTaken, isOfServer }
+        return { name, of, files, bytes, unusedMs: since(usedUnixMs), isTaken, isOfServer, isCache }
       }),
       results: results.map(({ execution, path, files, bytes, sinceUnixMs, leftMs, isUncollected }) => ({
         taskId: taskIdFromResultsId(execution),

@@ -20,7 +20,8 @@ import { CONTAINER_CHANGES_SCRIPT } from '../../../os/index.ts'
 import type { Command, UploadedFolder } from '../../../task/index.ts'
 import { SETUP_RUNNING_MARKER, setupFileOf } from '../core/index.ts'
 
-/** Runs the setup, then execs the command. The setup gets no stdin and prints to stderr, leaving stdin and stdout to the command. */
+/** Runs the setup, then execs the command. The setup gets no stdin and prints to stderr, leaving stdin and stdout to the command.
+ * Poetry and Pipenv install into the copy, where no task with another lock file changes the packages. */
 const SCRIPT = `${CONTAINER_CHANGES_SCRIPT}
 printf 'populi: setup: %s\\n' "$POPULI_SETUP" >&2
 echo ${SETUP_RUNNING_MARKER} > "$POPULI_SETUP_FILE"
@@ -28,6 +29,7 @@ sync "$POPULI_SETUP_FILE" 2>/dev/null
 [ -z "$POPULI_SETUP_REPEAT" ] || mark_start 2>/dev/null
 (
   [ -z "$POPULI_SETUP_NO_GPUS" ] || export CUDA_VISIBLE_DEVICES= HIP_VISIBLE_DEVICES= ROCR_VISIBLE_DEVICES=
+  export POETRY_VIRTUALENVS_IN_PROJECT="\${POETRY_VIRTUALENVS_IN_PROJECT-true}" PIPENV_VENV_IN_PROJECT="\${PIPENV_VENV_IN_PROJECT-1}"
   cd "$POPULI_SETUP_FOLDER" && eval "$POPULI_SETUP"
 ) </dev/null >&2 || {
   code=$?
@@ -57,12 +59,31 @@ function carryVariables(env: Command['env']): { aliases: Command['env']; script:
   return { aliases, script: dropped.length === 0 ? '' : script }
 }
 
-/** @param folder the folder copy. @returns the command preceded by its setup, or unmodified if nothing changed since the last setup. */
+/** Gives each copy its own named conda environments, unless the task knows one by its path. */
+function withOwnCondaEnvironments(command: Command, folder: string, setup: string): Command {
+  const text = [setup, ...command.argv, ...Object.values(command.env)].join(' ')
+  if (
+    !/\b(conda|mamba|micromamba)\b/.test(setup) ||
+    text.includes('/envs/') ||
+    'POPULI_IMAGE_ID' in command.env
+  )
+    return command
+  return { ...command, env: { CONDA_ENVS_PATH: join(folder, '.cache/conda-envs'), ...command.env } }
+}
+
+/**
+ * @param folder the folder copy.
+ * @param copies all copies of the same folder.
+ * @returns the command, preceded by its setup if something has changed since the last one.
+ */
 export function wrapWithSetup(
-  command: Command,
+  given: Command,
   folder: string,
   { run, when, gpus }: NonNullable<UploadedFolder['setup']>,
+  copies: readonly string[] = [],
+  isDue = false,
 ): Command {
+  const command = withOwnCondaEnvironments(given, folder, run)
   const file = setupFileOf(folder)
   const imageId = command.env['POPULI_IMAGE_ID']
   // The prefix invalidates the records of version 0.3, which did not check for changes to the container.
@@ -74,7 +95,8 @@ export function wrapWithSetup(
   // Check that the setup's files still exist: between commands, the copy keeps only machine-specific and uploaded files.
   const [last, ...made] = contentIn(dirname(file), basename(file)).toString().trimEnd().split('\n')
   const isWhole = last === state && made.every((name) => statOf(join(folder, name)) !== undefined)
-  if (isWhole && !isReplaced(folder, made, when)) return command
+  if (!isDue && isWhole && !isReplaced(folder, made, when) && !isOverruled(folder, copies, state))
+    return command
   if (last !== '') writeFileSync(ensureSetupFile(folder), '')
   // A setup that has changed its container records this state instead, and therefore never counts as done.
   const repeatState = createHash('sha256').update(state).digest('hex')
@@ -115,6 +137,14 @@ function isReplaced(folder: string, made: readonly string[], when: readonly stri
     [...when, 'populi.project.toml'].some((path) => !made.includes(path) && isNewer(path, 'ctimeMs')) &&
     made.some((path) => !when.includes(path) && isNewer(path, 'mtimeMs'))
   )
+}
+
+/** Whether another setup has run in another copy since. It may have changed what both install outside the folder. */
+function isOverruled(folder: string, copies: readonly string[], state: string): boolean {
+  const readMs = (copy: string): number => statOf(setupFileOf(copy))?.mtimeMs ?? 0
+  const newest = copies.reduce((one, other) => (readMs(other) > readMs(one) ? other : one), folder)
+  const last = contentIn(dirname(newest), basename(setupFileOf(newest))).toString()
+  return /^\w{64}\n/.test(last) && !last.startsWith(state)
 }
 
 /** Uses `lstat`, so that dangling links are found too. */

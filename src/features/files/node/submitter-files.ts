@@ -175,10 +175,18 @@ export class SubmitterFiles implements ResultDownloadService {
       ],
     })
     try {
-      if (seen.hasStart !== true && !isLater) requireStart(start, folder, seen)
+      const { inside } = request.environment ?? {}
+      const isInEnvironment = inside !== undefined && isAtOrBelow(start, inside)
+      if (seen.hasStart !== true && !isLater && !isInEnvironment) requireStart(start, folder, seen)
       const folderBytes = await this.sizeFor(on, seen.bytes)
       // Do not report an excluded path that was created only on the target machine: that machine already has it.
-      const leftOut = seen.leftOut.filter(({ madeOn }) => madeOn?.length !== 1 || madeOn[0] !== on)
+      const leftOut = seen.leftOut
+        .filter(({ madeOn }) => madeOn?.length !== 1 || madeOn[0] !== on)
+        .map((one) =>
+          Object.values(request.secrets ?? {}).includes(join(path, one.path))
+            ? { ...one, isNew: false }
+            : one,
+        )
       const open = request.sameCodeAs ? [] : earlier.filter(({ taskId }) => !includesTask(after, taskId))
       const notices = [
         ...warnAboutLeftFiles(before, path),

@@ -8,6 +8,7 @@ import {
   listTasksOfRanges,
   notice,
   type PeerId,
+  type ProtocolFeature,
   type TaskId,
 } from '../../../base/index.ts'
 import {
@@ -18,7 +19,7 @@ import {
   sleep,
   type Transport,
 } from '../../../node/index.ts'
-import { readGroupRankInfo, type TaskRecord, uploadedFolderOf } from '../../../task/index.ts'
+import { commandOf, readGroupRankInfo, type TaskRecord, uploadedFolderOf } from '../../../task/index.ts'
 import { taskIdFromResultsId } from '../core/index.ts'
 import type { FilesClient } from '../process/index.ts'
 import { warnAboutLeftFiles } from './earlier-task-warnings.ts'
@@ -36,7 +37,7 @@ interface TaskInputsInit {
   readonly transport: Transport
   readonly scheduler: Scheduler
   readonly clock: Clock
-  readonly lacksSharing: (peer: PeerId) => boolean
+  readonly lacks: (peer: PeerId, feature: ProtocolFeature) => boolean
   readonly keeperFiles: Pick<KeeperFiles, 'requireResults' | 'catchUp'>
 }
 
@@ -49,7 +50,7 @@ export class TaskInputs {
 
   /** @param ended executions that have finished on the worker. Their end reports are awaited first, so that their results are included. */
   async serve(task: TaskId, worker: PeerId, ended: readonly string[] = []): Promise<ServeAnswer> {
-    const { client, submitter, lacksSharing, keeperFiles } = this.init
+    const { client, submitter, lacks, keeperFiles } = this.init
     const { record } = submitter.find(task).task
     const { partOf, work, folder, attempt, earlier, starts } = record
     // A member that was offered in advance overlaps the others of its array, and does not wait for their results.
@@ -78,7 +79,7 @@ export class TaskInputs {
       lacking[0] &&
       `the results of the earlier ${lacking.length === 1 ? 'task' : 'tasks'} ${formatFirstFew(lacking)}`
     const effect =
-      shared && lacksSharing(worker)
+      shared && lacks(worker, 'shared_folders')
         ? ' for --shared-folder, and gives each member a copy of its own'
         : undefined
     notices.push(
@@ -89,6 +90,9 @@ export class TaskInputs {
         advice: 'they have not been downloaded',
       }),
       ...notice('files.old_node', { node: attempt?.nodeId, effect }),
+      ...(commandOf(work)?.environment?.packages && lacks(worker, 'environments')
+        ? notice('environment.old_node', { node: attempt?.nodeId })
+        : []),
     )
     const last = earlier?.at(-1)
     const resumes =

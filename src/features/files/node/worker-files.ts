@@ -37,6 +37,7 @@ import {
 } from '../../../task/index.ts'
 import { ALL_ATTEMPTS_LABEL } from '../core/index.ts'
 import { type FilesClient, type SyncedWorkspace, staysInsideFolder } from '../process/index.ts'
+import { EarlySetups } from './early-setups.ts'
 import type { LastCheckpoints } from './last-checkpoints.ts'
 import { OwedResults } from './owed-results.ts'
 import { Prefetcher } from './prefetcher.ts'
@@ -100,6 +101,7 @@ export class WorkerFiles implements TaskFiles {
   private readonly shared: SharedCopies
   private readonly owed: OwedResults
   private readonly prefetcher: Prefetcher
+  private readonly earlySetups = new EarlySetups()
   /** For each workspace, the copy in which a setup has run ahead. */
   private readonly setUpCopies = new Map<string, string>()
 
@@ -124,7 +126,7 @@ export class WorkerFiles implements TaskFiles {
   }
 
   inFolder(record: OfferRecord, around: OfferRecord | undefined, command: Command): Command {
-    const { folder: root, git } = this.attempts.get(executionIdOf(around ?? record))?.copy ?? {}
+    const { folder: root, git, copies } = this.attempts.get(executionIdOf(around ?? record))?.copy ?? {}
     if (root === undefined || command.cwd !== undefined) return command
     if (around === undefined) this.shared.started(record)
     const env = {
@@ -135,9 +137,22 @@ export class WorkerFiles implements TaskFiles {
     }
     const uploaded = uploadedFolderOf(present((around ?? record).work, 'the work of what runs'))
     const inside = { ...command, env, cwd: join(root, uploaded?.inside ?? ''), at_home: false }
-    return around === undefined && uploaded?.setup !== undefined
-      ? wrapWithSetup(inside, root, uploaded.setup)
-      : inside
+    if (around !== undefined || uploaded?.setup === undefined) return inside
+    const variables = JSON.stringify(
+      Object.entries(commandOf(present(record.work, 'its work'))?.env ?? {})
+        .filter(([name]) => !name.startsWith('POPULI_'))
+        .sort(),
+    )
+    const isAhead = record.isPreparation === true
+    const wrapped = wrapWithSetup(
+      inside,
+      root,
+      uploaded.setup,
+      copies,
+      this.earlySetups.isOutdated(root, variables, isAhead),
+    )
+    this.earlySetups.record(root, variables, isAhead, wrapped.argv !== inside.argv)
+    return wrapped
   }
 
   foldersOf(record: OfferRecord): { path: string }[] {

@@ -317,8 +317,8 @@ export class FilesOperationRunner {
     return null
   }
 
-  private async list({ clockSpans = [] }: FilesOpRequest<'kept'>): Promise<FilesOpResult<'kept'>> {
-    const kept = await this.kept.list(clockSpans)
+  private async list(request: FilesOpRequest<'kept'>): Promise<FilesOpResult<'kept'>> {
+    const kept = await this.kept.list(request)
     for (const { id, name, place, usedUnixMs, hasResults } of this.keeperCopies.list())
       kept.copies.push({
         id,

@@ -141,6 +141,11 @@ const neighbours = { copies: paths.optional(), keep: paths.optional() }
 const idRanges = z.array(z.tuple([z.number(), z.number()]))
 const size = { files: count, bytes: count }
 
+/** Folders that other features keep for tasks. They are listed and evicted like copies, but their owner deletes them. */
+const caches = z
+  .array(z.strictObject({ folder: z.string(), name: z.string(), usedUnixMs: count, isTaken: z.boolean() }))
+  .optional()
+
 const keptSchema = z.strictObject({
   copies: z.array(
     z.strictObject({
@@ -150,6 +155,7 @@ const keptSchema = z.strictObject({
       usedUnixMs: count,
       isTaken: z.boolean(),
       isOfServer: z.boolean().optional(),
+      isCache: z.boolean().optional(),
     }),
   ),
   results: z.array(
@@ -524,7 +530,7 @@ export const FILES_PROCESS_OPERATIONS = {
     result: z.null(),
   },
   /** Lists the stored folder copies and results. Each `id` is a directory name on disk. */
-  kept: { request: z.strictObject({ clockSpans }), result: keptSchema },
+  kept: { request: z.strictObject({ clockSpans, caches }), result: keptSchema },
   /** Deletes expired files, and evicts copies if space is short. */
   cleanUp: {
     request: z.strictObject({
@@ -540,9 +546,16 @@ export const FILES_PROCESS_OPERATIONS = {
       /** The number of copies to delete even if there is enough free space. */
       copiesMin: count,
       clockSpans,
+      caches,
     }),
-    /** The number and size of the deleted copies, the repositories in them, and the executions whose results expired unfetched. */
-    result: z.strictObject({ copies: count, bytes: count, results: paths, repositories: paths }),
+    /** The number and size of the deleted copies, the repositories in them, the executions whose results expired unfetched, and the caches to delete. */
+    result: z.strictObject({
+      copies: count,
+      bytes: count,
+      results: paths,
+      repositories: paths,
+      caches: paths,
+    }),
   },
 } as const
 

@@ -118,12 +118,14 @@ export class Sandbox {
   ): Confined {
     const bwrap = this.find()
     if (bwrap === undefined) throw new CodedError('guest.no_sandbox', { reason: MISSING.cause })
-    const pathsOf = (isNamed: boolean): readonly string[] =>
-      (command.folders ?? []).flatMap(({ path, isNamedPath }) => (isNamedPath === isNamed ? path : []))
+    const pathsOf = (kind: 'named' | 'readOnly' | 'writable'): readonly string[] =>
+      (command.folders ?? []).flatMap(({ path, isNamedPath, isReadOnly }) =>
+        kind === (isNamedPath ? 'named' : isReadOnly ? 'readOnly' : 'writable') ? path : [],
+      )
     const nodes = findNvidiaDeviceNodes(gpus)
     const homes: readonly SandboxBindMount[] = home === undefined ? [] : [{ real: home, path: GUEST_HOME }]
-    const shown = buildHostMounts(this.dataDir, pathsOf(true))
-    const own = [...homes, ...resolveBindMounts(pathsOf(false))]
+    const shown = buildHostMounts(this.dataDir, [...pathsOf('named'), ...pathsOf('readOnly')])
+    const own = [...homes, ...resolveBindMounts(pathsOf('writable'))]
     const aliases = listAliases(command, [...shown.readOnly, ...own])
     const view = { ...shown, writable: [...own, ...aliases], devices: deviceFiles }
     const cwd = resolve(GUEST_HOME, command.cwd ?? '.')
@@ -135,7 +137,9 @@ export class Sandbox {
     const finder = Object.keys(env).every((name) => /^[A-Za-z_]\w*$/.test(name))
       ? ['/bin/sh', '-c', FIND_PROGRAM, 'sh']
       : []
-    const searched = hidesPrivateFiles ? resolveBindMounts(pathsOf(true)).map(({ real }) => real) : undefined
+    const searched = hidesPrivateFiles
+      ? resolveBindMounts(pathsOf('named')).map(({ real }) => real)
+      : undefined
     const plan: SandboxLaunchPlan = {
       bwrap,
       mounts: view,

@@ -430,7 +430,7 @@ export class HandOverStarter {
   /** Whether the keeper will store the folder as a snapshot, and warnings about what the task will not see. */
   private planFolder(
     keeper: KeeperCandidate,
-    { folder, after }: RunRequest,
+    { folder, after, environment }: RunRequest,
   ): { isSnapshot: boolean; notices: Notice[] } {
     const { host, handOvers } = this.init
     const { peer, name, record } = keeper
@@ -470,6 +470,9 @@ export class HandOverStarter {
         version: 'your edits only with your next submission from this folder',
         cause,
       }),
+      ...(environment?.packages && host.node.features.lacks(peer, 'environments')
+        ? notice('environment.old_node', { node: name })
+        : []),
       ...(hasSnapshots ? [] : notice('files.old_node', { node: name, effect })),
     ]
     return { isSnapshot, notices }

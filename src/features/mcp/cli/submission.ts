@@ -10,6 +10,7 @@ import {
   applyProjectOptions,
   buildRunRequest,
   type Cli,
+  completeRequest,
   resolveHomeFolder,
   type TaskFlags,
 } from '../../../cli/index.ts'
@@ -118,7 +119,8 @@ async function requestFor(call: AgentCall, work: Work, notes: string[]): Promise
   const { command = '' } = work
   if (command === '' && options.image === undefined)
     throw invalidInput('command', '', 'a string, unless `image` is given')
-  const request = buildRunRequest(cli, { ...options, env }, command === '' ? [] : ['sh', '-c', command])
+  const built = buildRunRequest(cli, { ...options, env }, command === '' ? [] : ['sh', '-c', command])
+  const request = await completeRequest(cli, options, built)
   if (request.machines !== undefined)
     throw new CodedError('agent.not_allowed', { what: 'run one task on several machines' })
   const { folder, fallback, name = programOf(command) } = request

@@ -11,13 +11,14 @@ import {
 } from '../../../node/control/index.ts'
 import { buildRetryRequest, fromJson, type Host, withArrayLine } from '../../../node/index.ts'
 import { readOptionField } from '../../../node/task-options/index.ts'
+import { environmentsFeature } from '../../environments/index.ts'
 import type { FileTransfers } from '../../files/index.ts'
 import type { RunDifference } from '../spec.ts'
 
 type Facts = Readonly<Record<string, string | undefined>>
 
 /** These fields have lines of their own, or say nothing about what a task computes. */
-const UNCOMPARED = /^(argv|env|folder|secrets|secretValues|array\.lines|name|keeper|on)$/
+const UNCOMPARED = /^(argv|env|environment\.isNamed|folder|secrets|secretValues|array\.lines|name|keeper|on)$/
 
 export class PastRuns {
   private readonly host: Host
@@ -70,11 +71,31 @@ export class PastRuns {
           this.listFacts(otherView, hasRequests ? otherRequest : undefined),
         ]
       : [listGitFacts(view.folder?.git), listGitFacts(compared?.git)]
-    const options = [...new Set([...Object.keys(a), ...Object.keys(b)])]
-      .filter((name) => a[name] !== b[name])
-      .map((name) => ({ name, one: a[name], other: b[name] }))
+    const options = [
+      ...listDifferences(a, b),
+      ...(await this.comparePackages(request, other ? otherRequest : 'now')),
+    ]
     const { files = [], changed = 0 } = compared ?? {}
     return { options, files, moreFiles: changed - files.length, unknown }
+  }
+
+  /** If only one has an environment, that is the difference. */
+  private async comparePackages(
+    one: RunRequest | undefined,
+    other: RunRequest | 'now' | undefined,
+  ): Promise<RunDifference['options']> {
+    const environments = this.host.use(environmentsFeature)
+    if (environments === undefined || one === undefined || other === undefined) return []
+    const [a, b] = await Promise.all([
+      environments.listVersions(one),
+      other === 'now' ? environments.listVersions(one, true) : environments.listVersions(other),
+    ])
+    return a['python'] && b['python']
+      ? listDifferences(a, b).map((line) => ({ ...line, name: `package ${line.name}` }))
+      : listDifferences(
+          { environment: a['python'] && `Python ${a['python']}` },
+          { environment: b['python'] && `Python ${b['python']}` },
+        )
   }
 
   /** @throws CodedError `files.inputs_unknown`, `files.inputs_gone`, `task.no_retry` */
@@ -142,6 +163,11 @@ export class PastRuns {
     }
   }
 }
+
+const listDifferences = (a: Facts, b: Facts): RunDifference['options'] =>
+  [...new Set([...Object.keys(a), ...Object.keys(b)])]
+    .filter((name) => a[name] !== b[name])
+    .map((name) => ({ name, one: a[name], other: b[name] }))
 
 const listGitFacts = (git: NonNullable<TaskView['folder']>['git']): Facts => ({
   branch: git?.branch,

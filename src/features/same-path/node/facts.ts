@@ -47,8 +47,18 @@ export async function readPathFacts(
     copy,
     // Two tasks that install at the same time must agree on one path.
     remembered: remembered.length === 0 && installs ? copies.slice(0, 1) : remembered,
-    originNeed: isNamed ? 'required' : need,
+    originNeed: isNamed
+      ? 'required'
+      : (need ?? ((await hasEnvironmentOf(origin, copy)) ? 'preferred' : undefined)),
   }
+}
+
+/** A virtual environment that was made under the origin's path activates nothing at another. */
+async function hasEnvironmentOf(origin: string, copy: string): Promise<boolean> {
+  const scripts = (await listNames(copy))
+    .filter((name) => name.includes('env'))
+    .map((name) => join(copy, name, 'bin/activate'))
+  return (await Promise.all(scripts.map(readSmallFile))).some((text) => namesPath(text, origin))
 }
 
 /** The build folders that stay on this machine, and that only another copy has. */

@@ -1,7 +1,7 @@
 /** `populi ssh --stdio`, the `ProxyCommand` of ssh: joins standard input and output to an `sshd` that runs as a task. */
 
 import { setDefaultHighWaterMark } from 'node:stream'
-import { CodedError, KiB, MiB, type TaskId } from '../../../base/index.ts'
+import { CodedError, KiB, LOGIN_SHELL_SCRIPT, MiB, quoteForShell, type TaskId } from '../../../base/index.ts'
 import { type Cli, exitCodeOfTask, locateRunningTask } from '../../../cli/index.ts'
 import { findTaskFailureHint, formatTaskEndClause } from '../../../cli/render/index.ts'
 import type { RunEvent, TaskView } from '../../../node/control/index.ts'
@@ -35,7 +35,9 @@ trap exit HUP INT TERM
   unset START_SSHD SSH_AUTH_SOCK SSH_CLIENT SSH_CONNECTION SSH_ORIGINAL_COMMAND SSH_TTY TERM DISPLAY
   export SHLVL=1 PWD
   export -p
-  echo 'cd "$PWD"; [ "\${SSH_ORIGINAL_COMMAND+given}" ] || exec "$SHELL" -l'
+  echo 'cd "$PWD"; [ "\${SSH_ORIGINAL_COMMAND+given}" ] || {'
+  echo ${quoteForShell([LOGIN_SHELL_SCRIPT])}
+  echo '}'
   echo 'set -- "$SSH_ORIGINAL_COMMAND"; unset SSH_ORIGINAL_COMMAND; exec "$SHELL" -c "$1"'
 ) >"$folder/session"
 for sftp in /usr/lib/openssh /usr/libexec/openssh /usr/lib/ssh /usr/libexec/ssh; do [ -x $sftp/sftp-server ] && break; done

@@ -9,6 +9,7 @@ import {
   LIMITS,
   type NodeId,
   type PeerId,
+  pythonEnvironmentSchema,
   TASK_STATES,
   type TaskId,
   taskRequirementsSchema,
@@ -65,10 +66,10 @@ const sentFolderSchema = z.object({
   warningCodes: optional(list(text)),
 })
 
-/** Progress of an image pull on the worker. `line` is the container engine's latest output line. */
 /** The worker that prepares a task which still waits. */
 const preparer = { node: optional(nodeIdField) }
 
+/** Progress of an image pull or a package installation on the worker. `line` is the latest output line of `engine`. */
 const pullSchema = z.object({ image: text, engine: text, line: text, ...preparer })
 
 /** Progress of a file transfer: `out` is the upload to the worker, `home` the download of results. */
@@ -419,6 +420,8 @@ export const runRequestSchema = z.object({
   isConnection: optional(z.boolean()),
   /** Set by the node if the image was built on the machine where the task was typed. */
   imageBuild: optional(imageBuildSchema),
+  /** The Python environment that the command gets. The node adds what is installed in it. */
+  environment: optional(pythonEnvironmentSchema),
   /** Only for `run`: connects the listed streams to a terminal of this size. A command with a terminal is never restarted. */
   terminal: optional(
     windowSizeSchema.extend({ streams: z.array(z.enum(['stdin', 'stdout', 'stderr'])).min(1) }),

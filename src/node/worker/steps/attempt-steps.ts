@@ -4,28 +4,34 @@ import { toCodedError } from '../../../base/index.ts'
 import type { ExecutionEnd } from '../../../exec/index.ts'
 import type { Outcome, ReattachState, StopCause } from '../../../task/index.ts'
 import { formatOutcomeError } from '../execution-spec.ts'
+import type { WorkerStepInit } from '../worker-context.ts'
 import { createFilesStep } from './files-step.ts'
 import { createGroupStep } from './group-step.ts'
 import { createHookSteps } from './hook-steps.ts'
 import { createImageStep } from './image-step.ts'
 import { createLoginPathStep } from './login-path-step.ts'
-import { type AttemptStep, StepFailure, type StepInit, type StepOutput } from './step.ts'
+import { type AttemptStep, StepFailure, type StepOutput } from './step.ts'
 
 /** The copy is filled after what takes long, so that it has the newest results (promise P12). */
-const STEPS: readonly ((init: StepInit) => AttemptStep | readonly AttemptStep[] | undefined)[] = [
-  createImageStep,
-  createLoginPathStep,
-  createFilesStep,
-  createGroupStep,
-  createHookSteps,
-]
+function listSteps(init: WorkerStepInit): readonly AttemptStep[] {
+  const ofFeatures = init.context.featureSteps?.(init) ?? []
+  return [
+    createImageStep(init),
+    createLoginPathStep(init),
+    ofFeatures.filter(({ needsCopy }) => !needsCopy),
+    createFilesStep(init),
+    ofFeatures.filter(({ needsCopy }) => needsCopy),
+    createGroupStep(init),
+    createHookSteps(init),
+  ].flatMap((step) => step ?? [])
+}
 
 export class AttemptSteps {
   private readonly aborter = new AbortController()
   private readonly steps: readonly AttemptStep[]
 
-  constructor(init: Omit<StepInit, 'signal'>) {
-    this.steps = STEPS.flatMap((create) => create({ ...init, signal: this.aborter.signal }) ?? [])
+  constructor(init: Omit<WorkerStepInit, 'signal'>) {
+    this.steps = listSteps({ ...init, signal: this.aborter.signal })
   }
 
   get isWatched(): boolean {
@@ -75,7 +81,7 @@ export class AttemptSteps {
   }
 
   cleanUp(outcome: Outcome, end?: ExecutionEnd): Promise<Outcome> | undefined {
-    const pending = this.steps.flatMap((step) => step.cleanUp?.(outcome, end) ?? [])
+    const pending = this.steps.toReversed().flatMap((step) => step.cleanUp?.(outcome, end) ?? [])
     return pending.length === 0
       ? undefined
       : Promise.all(pending).then((all) => Object.assign({}, outcome, ...all))

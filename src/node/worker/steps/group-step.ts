@@ -3,7 +3,8 @@
 import { addAbortListener } from 'node:events'
 import { present } from '../../../base/index.ts'
 import { isGroupRankWork } from '../../../task/index.ts'
-import { type AttemptStep, StepFailure, type StepInit, untilAborted } from './step.ts'
+import type { WorkerStepInit } from '../worker-context.ts'
+import { type AttemptStep, StepFailure, untilAborted } from './step.ts'
 
 export function createGroupStep({
   context,
@@ -11,7 +12,7 @@ export function createGroupStep({
   signal,
   stop,
   findLostLease,
-}: StepInit): AttemptStep | undefined {
+}: WorkerStepInit): AttemptStep | undefined {
   if (record.work === undefined || !isGroupRankWork(record.work)) return undefined
   const groups = present(context.groups, 'the groups of a worker')
   const seat = groups.take(record, stop)

@@ -3,10 +3,10 @@
 import { commandOf } from '../../../task/index.ts'
 import { findEnclosingTask } from '../command-spec.ts'
 import { executionIdOf } from '../execution-spec.ts'
-import type { PrestartHook } from '../worker-context.ts'
-import type { AttemptStep, StepInit, StepOutput } from './step.ts'
+import type { PrestartHook, WorkerStepInit } from '../worker-context.ts'
+import type { AttemptStep, StepOutput } from './step.ts'
 
-export function createHookSteps({ context, record }: StepInit): readonly AttemptStep[] | undefined {
+export function createHookSteps({ context, record }: WorkerStepInit): readonly AttemptStep[] | undefined {
   if (record.work === undefined || commandOf(record.work) === undefined || record.isPreparation)
     return undefined
   return context.prestartHooks?.().map((prestart): AttemptStep => {

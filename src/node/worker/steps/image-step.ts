@@ -3,9 +3,10 @@
 import { acceptsGpuKind, CodedError, usesImageDefaults } from '../../../base/index.ts'
 import { commandOf, NO_FILE_PROGRESS } from '../../../task/index.ts'
 import { executionIdOf, formatOtherBuildWarning, formatSetupOrderWarning } from '../execution-spec.ts'
-import { type AttemptStep, type StepInit, type StepOutput, untilAborted } from './step.ts'
+import type { WorkerStepInit } from '../worker-context.ts'
+import { type AttemptStep, type StepOutput, untilAborted } from './step.ts'
 
-export function createImageStep(init: StepInit): AttemptStep | undefined {
+export function createImageStep(init: WorkerStepInit): AttemptStep | undefined {
   const { context, record, signal } = init
   const { resources } = record
   const image = resources?.image
@@ -24,7 +25,7 @@ async function fetchImage(
     record: { resources = {}, submitter, work },
     report,
     signal,
-  }: StepInit,
+  }: WorkerStepInit,
   name: string,
   hasNvidiaGpus: boolean,
 ): Promise<StepOutput> {

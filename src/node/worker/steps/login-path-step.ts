@@ -1,7 +1,8 @@
 /** Reads the `PATH` of the owner's login shell again, if it may be out of date. */
 
 import { commandOf } from '../../../task/index.ts'
-import { type AttemptStep, type StepInit, untilAborted } from './step.ts'
+import type { WorkerStepInit } from '../worker-context.ts'
+import { type AttemptStep, untilAborted } from './step.ts'
 
 /** A shell's exit code for "command not found". */
 const EXIT_NOT_FOUND = 127
@@ -10,7 +11,7 @@ export function createLoginPathStep({
   context: { loginPath, isGuest },
   record: { work, resources, submitter },
   signal,
-}: StepInit): AttemptStep | undefined {
+}: WorkerStepInit): AttemptStep | undefined {
   const command = work && commandOf(work)
   // A guest has its own `PATH`, and must not trigger the owner's login profile.
   const hasOwn = (command?.env['PATH'] ?? resources?.image) !== undefined || isGuest?.(submitter)

@@ -2,11 +2,16 @@
 
 import { addAbortListener } from 'node:events'
 import type { ExecutionEnd, ResolvedImage } from '../../../exec/index.ts'
-import type { OfferRecord, Outcome, ReattachState, StepProgress, StopCause } from '../../../task/index.ts'
-import type { WorkerContext } from '../worker-context.ts'
+import type {
+  Command,
+  OfferRecord,
+  Outcome,
+  ReattachState,
+  StepProgress,
+  StopCause,
+} from '../../../task/index.ts'
 
 export interface StepInit {
-  readonly context: WorkerContext
   readonly record: OfferRecord
   /** Aborted when the attempt is stopped, or left to the next node. */
   readonly signal: AbortSignal
@@ -26,9 +31,12 @@ export interface StepOutput {
   readonly env?: Readonly<Record<string, string>>
   /** Folders that a container or a sandbox mounts. */
   readonly folders?: readonly string[]
+  readonly readOnlyFolders?: readonly string[]
   readonly image?: ResolvedImage
+  /** Changes the command as it was submitted, before it is moved into its copy. */
+  readonly adapt?: (command: Command) => Command
   /** Given to `resume` after a restart of the node. */
-  readonly saved?: Pick<ReattachState, 'copy'>
+  readonly saved?: Pick<ReattachState, 'copy' | 'environment'>
 }
 
 /** Methods return no promise when there is nothing to wait for, and their promises settle soon after the signal. */
@@ -41,10 +49,12 @@ export interface AttemptStep {
   resume?(state: ReattachState): void
   /** Called for each stop, also after the command's end. */
   stop?(cause: StopCause | 'stopped'): void
-  /** Called once, also if the step has not started. It never rejects. @param end absent if no command ran. @returns changes to the outcome. */
+  /** Called once, from the last step to the first, also if the step has not started. It never rejects. @param end absent if no command ran. @returns changes to the outcome. */
   cleanUp?(outcome: Outcome, end: ExecutionEnd | undefined): Promise<Partial<Outcome>> | undefined
   /** Other machines must hear of the command's end at once. */
   readonly isWatched?: boolean
+  /** A feature's step that starts after the copy is filled, instead of before. */
+  readonly needsCopy?: boolean
 }
 
 /** A failed start with another cause than `spawn-failed`, or with a code that the submitter acts on. */

@@ -66,7 +66,7 @@ function nodeAt(self: PeerId, network: VirtualNetwork): KeptFilesManager {
       spaceWhenEmpty: () => undefined,
       cleanUp: async (request) => {
         cleanUps.push(request)
-        return { copies: 1, bytes: 10, results: ['8-2-secret'], repositories: [] }
+        return { copies: 1, bytes: 10, results: ['8-2-secret'], repositories: [], caches: [] }
       },
       call: (async () => ({
         copies: [{ id: `${DESK.slice(-12)}-1f`, name: 'thesis', ...size, usedUnixMs: at, isTaken: false }],

@@ -13,7 +13,7 @@ it('a member is told that its old worker cannot share a copy', async () => {
     client: { serve: async () => ({}) },
     submitter: { all: () => [], get: () => submission, find: () => submission },
     clock: { wall: () => 0 },
-    lacksSharing: () => true,
+    lacks: () => true,
     keeperFiles: { catchUp: async () => [], requireResults: async () => undefined },
   } as never)
   await inputs.serve('7' as never, 'peer' as never)

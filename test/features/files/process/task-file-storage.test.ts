@@ -58,7 +58,7 @@ it('lists copies and results with their sizes', async () => {
   write('workspaces/desk-1/.populi/execution', '4711-3-key')
   write('held/4712-4-key/manifest')
   write('held/4712-4-key/tree/model.pt')
-  const { copies, results, disk, roomBytes } = await kept.list([])
+  const { copies, results, disk, roomBytes } = await kept.list({})
   expect(copies).toMatchObject([{ id: 'desk-1', name: 'thesis', files: 3, isTaken: true }])
   expect(copies[0]?.bytes).toBeGreaterThanOrEqual(10_000)
   expect(results).toMatchObject([{ execution: '4712-4-key', files: 1 }])
@@ -77,7 +77,7 @@ it('names the repositories in the copies that it deletes', async () => {
 
 it('a node that never had files keeps nothing', async () => {
   rmSync(folder, { recursive: true })
-  expect(await kept.list([])).toMatchObject({ copies: [], results: [] })
+  expect(await kept.list({})).toMatchObject({ copies: [], results: [] })
 })
 
 it('keeps results whose date a full disk has left empty', async () => {

@@ -3,7 +3,7 @@
 import { lstatSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { basename, join, relative } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
-import { type ClockSpan, LIMITS, measureAge, tryOrUndefined } from '../../../../base/index.ts'
+import { LIMITS, measureAge, tryOrUndefined } from '../../../../base/index.ts'
 import {
   chooseDeletions,
   freeBytesForTaskFiles,
@@ -33,7 +33,7 @@ export class TaskFileStorage {
 
   /** @param onRepository is called with the id of a copy and the path of each repository in it. */
   async list(
-    clockSpans: readonly ClockSpan[],
+    { clockSpans = [], caches = [] }: FilesOpRequest<'kept'>,
     onRepository?: (id: string, path: string) => void,
   ): Promise<StoredFilesListing> {
     mkdirSync(this.folder, { recursive: true })
@@ -59,6 +59,10 @@ export class TaskFileStorage {
           ...size,
         })
     }
+    // A file that caches share counts for the one that is evicted last.
+    const counted = new Set<number>()
+    for (const { folder, ...cache } of caches.toSorted((one, other) => other.usedUnixMs - one.usedUnixMs))
+      copies.push({ ...cache, id: folder, isCache: true, ...(await sizeOnDisk(folder, undefined, counted)) })
     const results: StoredFilesListing['results'] = []
     const uncollected = this.workspaces
       .list()
@@ -89,7 +93,13 @@ export class TaskFileStorage {
   }
 
   /** Deletes expired files, and evicts copies if space is short. */
-  async cleanUp({ workspaces, tasks, copiesMin, clockSpans = [] }: CleanUpRequest): Promise<CleanUpSummary> {
+  async cleanUp({
+    workspaces,
+    tasks,
+    copiesMin,
+    clockSpans = [],
+    caches,
+  }: CleanUpRequest): Promise<CleanUpSummary> {
     const ageMs = (stampUnixMs = 0): number => measureAge(clockSpans, stampUnixMs)
     for (const id of listFolderIfExists(this.at('copies')))
       if (ageMs(changedAt(this.at('copies', id))) > LIMITS.reusedRecordsKeptMs)
@@ -107,16 +117,16 @@ export class TaskFileStorage {
         if (!sent.has(id) && ageMs(changedAt(this.at(kind, id))) > LIMITS.sentFolderUnknownMsMax)
           moveToTrash(this.at(kind, id))
     const repositories: { id: string; path: string }[] = []
-    const kept = await this.list(clockSpans, (id, path) => repositories.push({ id, path }))
+    const kept = await this.list({ clockSpans, caches }, (id, path) => repositories.push({ id, path }))
     // After a lost connection, no execution holds a partly uploaded copy, but the retry still needs it.
     const isNeeded = (id: string): boolean => workspaces.some((workspace) => id.startsWith(workspace))
     const copies = kept.copies.map((copy) => ({ ...copy, isTaken: copy.isTaken || isNeeded(copy.id) }))
     const chosen = chooseDeletions({ ...kept, copies }, copiesMin)
     // A command may have taken a copy while the sizes were measured.
     const gone = copies.filter(
-      ({ id }) =>
+      ({ id, isCache }) =>
         chosen.copies.includes(id) &&
-        (this.workspaces.delete(this.workspaces.at(id), 'eviction') || this.prefetched.delete(id)),
+        (isCache || this.workspaces.delete(this.workspaces.at(id), 'eviction') || this.prefetched.delete(id)),
     )
     const expired = kept.results.filter(({ id }) => chosen.results.includes(id))
     for (const { execution } of expired) await this.deleteResults({ execution })
@@ -124,6 +134,7 @@ export class TaskFileStorage {
     return {
       copies: gone.length,
       bytes: gone.reduce((sum, { bytes }) => sum + bytes, 0),
+      caches: gone.flatMap(({ id, isCache }) => (isCache ? id : [])),
       repositories: repositories
         .flatMap(({ id, path }) => (gone.some((copy) => copy.id === id) ? path : []))
         .slice(0, LIMITS.namedPathsMax),
@@ -168,10 +179,11 @@ const BLOCK_BYTES = 512
 /** Yield to the event loop after this many `stat` calls, so that transfers continue. */
 const STATS_PER_TURN = 500
 
-/** Counts the files in a folder and their disk usage. The folder may change meanwhile. */
+/** Counts the files in a folder and their disk usage. The folder may change meanwhile. @param counted the inodes of hard links that count only once. */
 export async function sizeOnDisk(
   folder: string,
   onFolder?: (path: string) => void,
+  counted?: Set<number>,
 ): Promise<{ files: number; bytes: number }> {
   const folders = [folder]
   const size = { files: 0, bytes: 0 }
@@ -185,7 +197,8 @@ export async function sizeOnDisk(
       if (found?.isDirectory() === true) folders.push(path)
       else if (found !== undefined) size.files += 1
       if (found?.isDirectory() === true) onFolder?.(path)
-      size.bytes += (found?.blocks ?? 0) * BLOCK_BYTES
+      if (found && !counted?.has(found.ino)) size.bytes += found.blocks * BLOCK_BYTES
+      if (found?.isFile() && found.nlink > 1) counted?.add(found.ino)
       examined += 1
       if (examined % STATS_PER_TURN === 0) await setImmediate()
     }

@@ -1,4 +1,12 @@
-import { type Dirent, lstatSync, readdirSync, readlinkSync, realpathSync, statSync } from 'node:fs'
+import {
+  type Dirent,
+  existsSync,
+  lstatSync,
+  readdirSync,
+  readlinkSync,
+  realpathSync,
+  statSync,
+} from 'node:fs'
 import { posix } from 'node:path'
 import { CodedError, describeFileError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import {
@@ -164,13 +172,11 @@ class FolderScan {
     )
       this.addLeaf(path, found)
     else {
-      if (this.isNewlyIgnored(path, reason)) this.newlyIgnored.push(path)
-      this.leave(
-        path,
-        isFolder && statIfExists(`${path}/${CACHE_TAG}`) && !isKept && reason !== MACHINE_SPECIFIC_REASON
-          ? CACHE
-          : reason,
-      )
+      const has = (name: string): boolean => isFolder && !isKept && existsSync(`${path}/${name}`)
+      const isEnvironment = has('pyvenv.cfg') || has('conda-meta')
+      if (!isEnvironment && this.isNewlyIgnored(path, reason)) this.newlyIgnored.push(path)
+      if (reason !== MACHINE_SPECIFIC_REASON && has(CACHE_TAG)) this.leave(path, CACHE)
+      else this.leave(path, isEnvironment ? MACHINE_SPECIFIC_REASON : reason)
     }
   }
 

@@ -107,12 +107,17 @@ export class Snapshots {
         ...this.compareCode(request.retryOf, tree),
         ...notice('files.not_uploaded', {
           cause: ', because git ignores them, although they were made or changed here since the last task',
-          paths: found.newlyIgnored.filter((path) => isNew(path) || placed.has(path)),
+          paths: found.newlyIgnored.filter(
+            (path) => !PROJECT_TOOLS.envFiles.test(path) && (isNew(path) || placed.has(path)),
+          ),
           advice: '`--with PATH` uploads one',
         }),
       ]
+      // Without its `.env`, a program silently uses its defaults, so that is named until the project has decided.
       const leftOut = found.leftOut.map((one) =>
-        isNew(one.path) && mayBeInput(one) && !found.newlyIgnored.some((path) => one.path.endsWith(path))
+        mayBeInput(one) &&
+        (PROJECT_TOOLS.envFiles.test(one.path) ||
+          (isNew(one.path) && !found.newlyIgnored.some((path) => one.path.endsWith(path))))
           ? { ...one, isNew: true }
           : one,
       )

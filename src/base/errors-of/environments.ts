@@ -1,0 +1,17 @@
+import { type ErrorEntry, entry } from '../error-entry.ts'
+
+/** Errors about the Python environment of a task. */
+export const ENVIRONMENT_ERRORS = {
+  'environment.unreadable': entry(
+    '{path} cannot be read as a virtual environment or a conda environment: {reason}',
+    400,
+    2,
+    'name another one with `--environment FOLDER`, or use the packages of the worker with `--no-environment`',
+  ),
+  'environment.build_failed': entry(
+    'your Python environment could not be built: {reason}',
+    503,
+    1,
+    'remove the cause, or use the packages of the worker with `--no-environment`',
+  ),
+} as const satisfies Record<string, ErrorEntry>

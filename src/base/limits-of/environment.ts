@@ -1,0 +1,23 @@
+import { KiB, MiB } from '../units.ts'
+
+/** The part of the limits about Python environments. */
+export const ENVIRONMENT_LIMITS = {
+  /** Packages of one environment. Anaconda's has about 550. With more, the task is refused. */
+  environmentPackagesMax: 5000,
+  /** Package indexes of one environment. With more, the task is refused. */
+  environmentIndexesMax: 64,
+  /** The compressed files of the packages that came from no index. Every record of the task has them. A package that does not fit is named. */
+  uploadedPackagesBytesMax: 256 * KiB,
+  /** The files of one such package. One with more is named. */
+  uploadedPackageFilesMax: 2000,
+  /** The record of an environment, or its uploaded packages, without compression. A worker builds nothing from a larger one. */
+  unpackedEnvironmentBytesMax: 16 * MiB,
+  /** Scripts and Makefiles that are searched for a program of the environment. */
+  environmentScriptsMax: 20,
+  /** Environments whose records a node keeps in memory. Further ones are read again. */
+  rememberedEnvironmentsMax: 16,
+  /** After a failed build, tasks start without their environment for this long, so that a sweep does not wait for the network each time. */
+  failedBuildRememberedMs: 60_000,
+  /** The end of an installer's output, in which its error is looked for. */
+  installerOutputCharsMax: 256 * KiB,
+} as const

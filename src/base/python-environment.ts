@@ -1,0 +1,51 @@
+/** The Python environment of a task (ADR 0127). Requests and records carry it, and the feature `environments` gives it its meaning. */
+import { z } from 'zod'
+import { LIMITS } from './limits.ts'
+
+/** The JSON of control calls has `null` for a field without a value. */
+const optional = <Value extends z.ZodType>(schema: Value) =>
+  schema
+    .nullish()
+    .transform((value) => value ?? undefined)
+    .optional()
+
+const path = z.string().min(1).max(LIMITS.copyPathCharsMax)
+
+/** The programs that a worker fetches if a command needs them. */
+export const ENVIRONMENT_TOOLS = ['uv', 'pixi', 'poetry'] as const
+
+const indexSchema = z.object({
+  kind: z.enum(['default', 'extra', 'links']),
+  url: path,
+  name: optional(z.string().regex(/^[\w.-]{1,100}$/)),
+})
+
+export const pythonEnvironmentSchema = z.object({
+  /** Its folder on the machine where the task was typed. Absent if a setup or a launcher installs the packages. */
+  prefix: optional(path),
+  /** Its path in the uploaded folder, or that of the environment which a setup makes. */
+  inside: optional(path),
+  /** `--environment` has named it. */
+  isNamed: optional(z.boolean()),
+  /** The first words of the command, such as `poetry run`, which only activate it. */
+  launcher: optional(z.array(z.string())),
+  tools: optional(z.array(z.enum(ENVIRONMENT_TOOLS)).max(ENVIRONMENT_TOOLS.length)),
+  /** The Python for uv, such as `3.13`. Without `isPinned`, the project does not name it. */
+  python: optional(z.object({ version: z.string().regex(/^3\.\d{1,3}t?$/), isPinned: z.boolean() })),
+  /** In the user's order, and without credentials. */
+  indexes: optional(z.array(indexSchema).max(LIMITS.environmentIndexesMax)),
+  /** Set by the node, compressed: what is installed. */
+  packages: optional(z.string()),
+  /** Set by the node, compressed: the packages that came from no index. */
+  local: optional(z.string()),
+})
+export type PythonEnvironment = z.output<typeof pythonEnvironmentSchema>
+
+/** The variables of a task that its installers get too. */
+export const isInstallerVariable = (name: string): boolean =>
+  /^(UV_|PIP_|POETRY_HTTP_|GIT_|CONDA_|MAMBA_|CMAKE_|TORCH_CUDA_)|^(CUDA_HOME|MAX_JOBS|CC|CXX|(C|CXX|LD)FLAGS)$|_PROXY$/i.test(
+    name,
+  )
+
+/** Starts the user's login shell. Debian's /etc/profile resets `PATH`, so the task's environment is put first again afterwards. */
+export const LOGIN_SHELL_SCRIPT = `[ -z "$POPULI_ENVIRONMENT_PATH" ] || exec "$SHELL" -l -c 'exec env PATH="$POPULI_ENVIRONMENT_PATH:$PATH" "$SHELL"'; exec "$SHELL" -l`

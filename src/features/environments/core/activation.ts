@@ -1,0 +1,71 @@
+/** How a command is changed so that it runs in its environment. */
+
+import { z } from 'zod'
+import { dropLauncher } from './launchers.ts'
+
+/** The guardian keeps this across a restart of the node, so later versions must read it. */
+export const activationSchema = z.object({
+  /** The `PATH` that the command would have had, and the folders before and after it. */
+  searchPath: z.string(),
+  first: z.array(z.string()),
+  last: z.array(z.string()),
+  variables: z.record(z.string(), z.string()),
+  /** The environment whose `bin` has the programs. */
+  prefix: z.string().optional(),
+  /** Set if it has scripts that `conda activate` would run. */
+  hasScripts: z.boolean().optional(),
+  layer: z.string().optional(),
+  /** The entries of the store that the command needs. */
+  entries: z.array(z.string()),
+})
+export type Activation = z.output<typeof activationSchema>
+
+const RUN_SCRIPTS =
+  'for script in "$CONDA_PREFIX"/etc/conda/activate.d/*.sh; do . "$script" >&2; done; exec "$@"'
+
+/** `$0` is uv, and the sources end at `--`. An extension may need the installed PyTorch for its build. */
+const INSTALL_SOURCES = `while [ "$1" != -- ]; do
+  install() { "$0" pip install --quiet --no-deps --python python --prefix "$POPULI_ENVIRONMENT_LAYER" "$@"; }
+  { install "$1" 2>/dev/null || install --no-build-isolation "$1"; } </dev/null >&2 || echo "populi: $1 could not be installed" >&2
+  shift
+done; shift; unset POPULI_ENVIRONMENT_LAYER; exec "$@"`
+
+export interface CommandChange {
+  /** The paths by which the command may name its environment at home. */
+  readonly homePaths?: readonly string[]
+  readonly launcher?: readonly string[] | undefined
+  /** The program uv, and the packages that it installs into the layer first. */
+  readonly installs?: readonly string[] | undefined
+}
+
+interface Invocation {
+  readonly argv: readonly string[]
+  readonly env: Readonly<Record<string, string>>
+}
+
+export function activate(
+  { argv, env }: Invocation,
+  { searchPath, first, last, variables, prefix, hasScripts, layer = '' }: Activation,
+  { homePaths = [], launcher, installs }: CommandChange = {},
+): Invocation {
+  const move = (word: string, at: number): string =>
+    homePaths.reduce((moved, path) => {
+      if (path.startsWith('/')) return moved.replaceAll(`${path}/bin/`, () => `${prefix}/bin/`)
+      const plain = moved.replace(/^\.\//, '')
+      return at === 0 && plain.startsWith(`${path}/bin/`) ? prefix + plain.slice(path.length) : moved
+    }, word)
+  return {
+    argv: [
+      ...(hasScripts ? ['bash', '-c', RUN_SCRIPTS, 'bash'] : []),
+      ...(installs ? ['sh', '-c', INSTALL_SOURCES, ...installs, '--'] : []),
+      ...(prefix === undefined ? argv : dropLauncher(argv, launcher).map(move)),
+    ],
+    env: {
+      ...variables,
+      ...(first.length > 0 && { POPULI_ENVIRONMENT_PATH: first.join(':') }),
+      ...(installs && { POPULI_ENVIRONMENT_LAYER: layer }),
+      PATH: [...first, searchPath, ...last].join(':'),
+      ...env,
+    },
+  }
+}

@@ -1,0 +1,84 @@
+/** What is installed in an environment at home. */
+
+import { z } from 'zod'
+import { formatFirstFew, LIMITS } from '../../../base/index.ts'
+
+/** These become lines of an installer's input, so none may pass for an option or a further line. */
+const name = z.string().regex(/^[a-z0-9_][a-z0-9._-]*$/)
+const version = z.string().regex(/^\w[\w.!+-]*$/)
+const url = z.string().regex(/^(\w+\+)?(https?|ssh|git):\/\/\S+$/)
+
+const packageSchema = z.object({
+  name,
+  version,
+  /** Set if it came from no index. */
+  url: url.optional(),
+})
+export type Package = z.output<typeof packageSchema>
+
+const condaPackageSchema = z.object({
+  name,
+  version,
+  build: version,
+  /** Ends with `#` and the hash. Absent for a channel that is a folder. */
+  url: url.optional(),
+  /** `root`: no other package needs it. `python`: it has Python modules. Any other is a library, which differs between systems. */
+  role: z.enum(['root', 'python']).optional(),
+})
+export type CondaPackage = z.output<typeof condaPackageSchema>
+
+export const installedSchema = z.object({
+  /** Such as `3.13`. */
+  python: z.string().regex(/^3\.\d{1,3}t?$/),
+  /** Such as `darwin-arm64`. */
+  platform: z.string(),
+  packages: z.array(packageSchema).max(LIMITS.environmentPackagesMax),
+  conda: z.array(condaPackageSchema).max(LIMITS.environmentPackagesMax).optional(),
+})
+export type Installed = z.output<typeof installedSchema>
+
+/** Stand for the task's copy and for its layer in the files of an editable install. */
+export const PLACEHOLDERS = { folder: '@populi-folder@', layer: '@populi-layer@' } as const
+
+/** The packages that came from a folder or file at home. */
+export const localPackagesSchema = z.object({
+  /** By their path in the layer, where `site` stands for `site-packages`. The content is in Latin-1. */
+  files: z.array(z.tuple([z.string().regex(/^(site|bin|src)(\/(?!\.\.?(\/|$))[^/\0]+)+$/), z.string()])),
+  /** Paths in the uploaded folder, from which the others are installed. */
+  sources: z.array(z.string()),
+  /** Those that the task lacks, each with the cause. */
+  absent: z.array(z.string()),
+})
+export type LocalPackages = z.output<typeof localPackagesSchema>
+
+export const isValidPackage = (one: Package): boolean => packageSchema.safeParse(one).success
+
+/** PEP 503. */
+export const normalizeName = (text: string): string => text.toLowerCase().replace(/[-_.]+/g, '-')
+
+export const formatRequirement = ({ name, version, url }: Package): string =>
+  url === undefined ? `${name}==${version}` : `${name} @ ${url}`
+
+/** The version of Python and of each package, for a comparison. */
+export const listVersions = ({ python, conda = [], packages }: Installed): Record<string, string> => ({
+  ...Object.fromEntries(conda.map(({ name, version, build }) => [name, `${version} ${build}`])),
+  python,
+  ...Object.fromEntries(packages.map(({ name, version, url }) => [name, url ?? version])),
+})
+
+/** How another Python differs, as in `, with numpy 1.26 instead of 2.1, and lacks torch`. @param found the first of a name counts. */
+export function describeDifference(
+  { python, conda = [], packages }: Installed,
+  found: readonly Package[],
+): string {
+  const versions = new Map(found.toReversed().map(({ name, version }) => [name, version]))
+  const wanted = [{ name: 'python', version: python }, ...conda.filter(({ role }) => role), ...packages]
+  const other = wanted.flatMap(({ name, version }) =>
+    (versions.get(name) ?? version) === version ? [] : `${name} ${versions.get(name)} instead of ${version}`,
+  )
+  const lacking = packages.flatMap(({ name }) => (versions.has(name) ? [] : name))
+  return (
+    (other.length > 0 ? `, with ${formatFirstFew(other)}` : '') +
+    (lacking.length > 0 ? `, and lacks ${formatFirstFew(lacking)}` : '')
+  )
+}

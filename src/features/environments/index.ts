@@ -1,0 +1,31 @@
+/** A task has the Python packages that its command has at home (ADR 0127). */
+
+import { defineFeature } from '../feature.ts'
+
+const COMMON = { entries: ['run', 'submit', 'mcp', 'shell'], since: '0.6', isDerived: true } as const
+
+export const environmentsFeature = defineFeature({
+  name: 'environments',
+  calls: {},
+  taskOptions: [
+    {
+      ...COMMON,
+      flag: '--environment <folder>',
+      help: 'the command gets the packages of this virtual environment or conda environment (default: with --files, the one whose program it names)',
+      field: 'environment.isNamed',
+    },
+    {
+      ...COMMON,
+      flag: '--no-environment',
+      help: 'the command has the Python packages of its worker',
+      field: 'environment.isNamed',
+    },
+  ],
+  load: () => import('./node/index.ts'),
+  completeRequest: async (cli, { environment }: { environment?: string | false }, request) => {
+    if (environment === false || (environment ?? request.folder) === undefined) return request
+    const { findEnvironment } = await import('./cli/find-environment.ts')
+    const found = await findEnvironment(cli.io, request, environment)
+    return found ? { ...request, environment: found } : request
+  },
+})

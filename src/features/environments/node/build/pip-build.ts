@@ -1,0 +1,199 @@
+/** Installs the recorded packages with uv. Dependencies are not checked, because many environments at home contradict their own. */
+
+import { join } from 'node:path'
+import type { PythonEnvironment } from '../../../../base/index.ts'
+import { restoreCredentials } from '../../core/credentials.ts'
+import {
+  dropBuildTag,
+  type GpuTarget,
+  isGpuRuntime,
+  isOfTorch,
+  isTorchFor,
+  listMissingExtras,
+  readBuildTag,
+} from '../../core/gpu-builds.ts'
+import { formatRequirement, type Package } from '../../core/installed.ts'
+import {
+  findFailedPackage,
+  isDiskFull,
+  isGeneralFailure,
+  listPackagesIn,
+  summarizeFailure,
+} from '../../core/installer-output.ts'
+import { buildFailure, type Installer, type Result } from './installer.ts'
+
+/** What an environment lacks, with the cause for each package. */
+interface Shortfalls {
+  readonly absent: Map<string, string>
+  readonly withoutGpu: Map<string, string>
+}
+
+export interface BuildRequest extends Shortfalls {
+  readonly installer: Installer
+  readonly indexes: NonNullable<PythonEnvironment['indexes']>
+  readonly target: GpuTarget | undefined
+  /** Home has this machine's system and kind of processor. */
+  readonly isSamePlatform: boolean
+}
+
+/** Such an index has one kind of build, and old versions of many other packages. */
+const TORCH_INDEX = /\/whl\/(nightly\/|test\/)?(cpu|cu\d+|rocm[\d.]+)\/?$/
+
+export class PipBuild {
+  private readonly request: BuildRequest
+
+  constructor(request: BuildRequest) {
+    this.request = request
+  }
+
+  /** @throws CodedError `environment.build_failed` */
+  async install(packages: readonly Package[]): Promise<void> {
+    const { target, isSamePlatform, absent, withoutGpu } = this.request
+    const family = packages.some((one) => one.name === 'torch' && isOfTorch(one))
+      ? packages.filter(isOfTorch)
+      : []
+    const isExact = isSamePlatform && (target === undefined || isTorchFor(packages, target))
+    const isLeft = (one: Package): boolean =>
+      family.includes(one) || (family.length > 0 && !isExact && isGpuRuntime(one))
+    const failed = await this.installMost(packages.filter((one) => !isLeft(one)))
+    if (family.length > 0 && !(isExact && (await this.installSameTorch(family))))
+      await this.chooseTorch(family)
+    for (const one of failed) await this.installAlone(one)
+    if (!isSamePlatform) {
+      const result = await this.resolve(await this.listInstalled(), [])
+      if (!result.isOk) absent.set('the dependencies for Linux', summarizeFailure(result.output))
+    }
+    for (const extra of target ? listMissingExtras(packages) : []) {
+      const cause = target?.kind === 'nvidia' ? await this.addExtra(extra) : 'it is no build for ROCm'
+      if (cause !== undefined) withoutGpu.set(extra.name.replace(/\[.*/, ''), cause)
+    }
+  }
+
+  /** @returns why it has failed, if so. uv passes over an extra that a version does not have. */
+  private async addExtra(extra: Package): Promise<string | undefined> {
+    const result = await this.resolve([extra], [])
+    if (!result.isOk) return summarizeFailure(result.output)
+    const isMissing = listMissingExtras(await this.listInstalled()).some(({ name }) => name === extra.name)
+    return isMissing ? `${formatRequirement(extra)} has installed no CUDA libraries` : undefined
+  }
+
+  /** @returns the packages that had to be left out. */
+  private async installMost(packages: readonly Package[]): Promise<readonly Package[]> {
+    const failed: Package[] = []
+    for (let rest = packages; rest.length > 0; rest = rest.filter((one) => !failed.includes(one))) {
+      const result = await this.pip(rest, ['--no-deps'])
+      if (result.isOk) break
+      const cause = isGeneralFailure(result.output) ? undefined : findFailedPackage(result.output, rest)
+      if (cause === undefined) throw buildFailure(result)
+      failed.push(cause)
+    }
+    return failed
+  }
+
+  /** Its version may be on a later index, and an extension such as flash-attn needs the installed PyTorch for its build. */
+  private async installAlone(one: Package): Promise<void> {
+    const options = ['--no-deps', '--index-strategy=unsafe-first-match']
+    const result = await this.pip([one], options, true)
+    const mayHelp = /No module named/.test(result.output)
+    if (
+      !result.isOk &&
+      !(mayHelp && (await this.pip([one], [...options, '--no-build-isolation'], true)).isOk)
+    )
+      this.request.absent.set(one.name, summarizeFailure(result.output))
+  }
+
+  private async installSameTorch(family: readonly Package[]): Promise<boolean> {
+    const tag = readBuildTag(family.find(({ name }) => name === 'torch')?.version)
+    const options = ['--no-deps', '--index-strategy=unsafe-first-match']
+    return (
+      (await this.pip(family, options, tag !== undefined)).isOk ||
+      (tag !== undefined && (await this.pip(family, [...options, `--torch-backend=${tag}`])).isOk)
+    )
+  }
+
+  /** Takes the same version from the user's indexes if that build fits, and else from PyTorch's own. */
+  private async chooseTorch(recorded: readonly Package[]): Promise<void> {
+    const { target, absent, withoutGpu } = this.request
+    const family = recorded.map(dropBuildTag)
+    const [usual, own] = [[], [`--torch-backend=${target ? 'auto' : 'cpu'}`]]
+    let fallback: readonly string[] | undefined
+    let chosen: readonly string[] | undefined
+    let cause = ''
+    for (const options of [usual, own]) {
+      const plan = await this.resolve(family, [...options, '--dry-run'])
+      if (plan.isOk) fallback ??= options
+      const present = [...listPackagesIn(plan.output), ...(await this.listInstalled())]
+      if (plan.isOk && isTorchFor(present, target)) chosen = options
+      if (chosen) break
+      cause = plan.isOk ? 'no build of this version fits its driver' : summarizeFailure(plan.output)
+    }
+    const options = chosen ?? fallback
+    if (options === undefined) return void absent.set('torch', cause)
+    const result = await this.resolve(family, options)
+    if (!result.isOk) throw buildFailure(result)
+    if (target && !chosen) withoutGpu.set('torch', cause)
+  }
+
+  /** Installs packages with their dependencies, and changes no version that is installed. */
+  private async resolve(packages: readonly Package[], options: readonly string[]): Promise<Result> {
+    const { installer, absent } = this.request
+    const kept = (await this.listInstalled()).filter(
+      ({ name }) => !packages.some((one) => one.name.startsWith(`${name}[`)),
+    )
+    return this.pip(packages, [
+      ...options,
+      `--overrides=${installer.writeList(kept.map(formatRequirement))}`,
+      `--excludes=${installer.writeList([...absent.keys()].filter((name) => !name.includes(' ')))}`,
+    ])
+  }
+
+  private async listInstalled(): Promise<readonly Package[]> {
+    const { installer } = this.request
+    const result = await installer.uv([
+      'pip',
+      'list',
+      '--format=freeze',
+      '--python',
+      join(installer.prefix, 'bin/python'),
+    ])
+    if (!result.isOk) throw buildFailure(result)
+    return listPackagesIn(result.output)
+  }
+
+  /** The indexes are passed as variables, because they may have passwords. */
+  private async pip(
+    packages: readonly Package[],
+    options: readonly string[],
+    asksTorchIndex = false,
+  ): Promise<Result> {
+    const { installer, indexes, target } = this.request
+    const listUrls = (kind: string, separator = ' '): string =>
+      indexes
+        .filter((one) => one.kind === kind && (asksTorchIndex || !TORCH_INDEX.test(one.url)))
+        .map(
+          ({ url, name }) => `${name ? `${name}=` : ''}${restoreCredentials(url, installer.init.variables)}`,
+        )
+        .join(separator)
+    const given = {
+      UV_DEFAULT_INDEX: listUrls('default'),
+      UV_INDEX: listUrls('extra'),
+      UV_FIND_LINKS: listUrls('links', ','),
+      UV_CUDA_DRIVER_VERSION: target?.driver ?? '',
+    }
+    const list = installer.writeList(packages.map(formatRequirement))
+    const result = await installer.uv(
+      [
+        'pip',
+        'install',
+        '--python',
+        join(installer.prefix, 'bin/python'),
+        '--requirements',
+        list,
+        ...options,
+      ],
+      Object.fromEntries(Object.entries(given).filter(([, value]) => value !== '')),
+    )
+    if (!result.isOk && isDiskFull(result.output)) throw buildFailure(result)
+    return result
+  }
+}

@@ -1,0 +1,133 @@
+/** Reads what is installed in an environment from its metadata, without starting a process. */
+
+import { existsSync } from 'node:fs'
+import { readdir, readFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { z } from 'zod'
+import { CodedError, checkLimit, LIMITS } from '../../../../base/index.ts'
+import { dropCredentials } from '../../core/credentials.ts'
+import {
+  type CondaPackage,
+  type Installed,
+  isValidPackage,
+  normalizeName,
+  type Package,
+} from '../../core/installed.ts'
+
+/** A package that came from a folder or file of this machine. */
+export interface LocalPackage {
+  readonly name: string
+  /** Its `.dist-info` folder. */
+  readonly info: string
+  readonly source: string
+  readonly isEditable: boolean
+}
+
+export interface HomeEnvironment {
+  readonly installed: Installed
+  readonly local: readonly LocalPackage[]
+  /** Its `site-packages` comes first. These change with every installation. */
+  readonly folders: readonly string[]
+}
+
+/** PEP 610. */
+const directUrlSchema = z.object({
+  url: z.string(),
+  subdirectory: z.string().optional(),
+  vcs_info: z.object({ vcs: z.string(), commit_id: z.string() }).optional(),
+  dir_info: z.object({ editable: z.boolean().optional() }).optional(),
+})
+
+const condaRecordSchema = z.object({
+  name: z.string(),
+  version: z.string(),
+  build: z.string(),
+  url: z.string().nullish(),
+  md5: z.string().nullish(),
+  depends: z.array(z.string()).default([]),
+  files: z.array(z.string()).default([]),
+})
+
+export const readIfExists = (path: string): Promise<string> =>
+  readFile(path, 'utf8').catch((cause: NodeJS.ErrnoException) => {
+    if (cause.code === 'ENOENT' || cause.code === 'ENOTDIR') return ''
+    throw cause
+  })
+
+/** @throws the errors of `node:fs` and of JSON, and CodedError `limit.exceeded` */
+export async function readInstalled(prefix: string): Promise<HomeEnvironment> {
+  const config = await readIfExists(join(prefix, 'pyvenv.cfg'))
+  const python = await findPythonVersion(prefix, config)
+  const toSite = (root: string): string => join(root, `lib/python${python}/site-packages`)
+  const home = /^include-system-site-packages *= *true/im.test(config) && /^home *= *(.+)$/m.exec(config)?.[1]
+  const roots = home ? [prefix, dirname(home.trim())] : [prefix]
+  const sites = [
+    ...roots.map(toSite),
+    ...(roots[1] === '/usr' ? [`/usr/local/lib/python${python}/dist-packages`] : []),
+  ].filter((one) => existsSync(one))
+  const meta = roots.map((root) => join(root, 'conda-meta')).find((one) => existsSync(one))
+  const conda = meta === undefined ? undefined : await readConda(meta)
+  const [packages, local] = [new Map<string, Package>(), new Map<string, LocalPackage>()]
+  for (const site of sites)
+    for (const entry of (await readdir(site)).sort()) {
+      const [, text, version = ''] = /^(\w[^-]*)-([^-]+).*\.(dist|egg)-info$/.exec(entry) ?? []
+      const [name, info] = [normalizeName(text ?? ''), join(site, entry)]
+      if (text === undefined || conda?.infos.has(info) || packages.has(name) || local.has(name)) continue
+      const origin = await readIfExists(join(info, 'direct_url.json'))
+      const direct = origin === '' ? undefined : directUrlSchema.parse(JSON.parse(origin))
+      const one = { name, version, ...(direct && { url: formatUrl(direct) }) }
+      if (isValidPackage(one)) packages.set(name, one)
+      else {
+        const source = direct?.url.startsWith('file:')
+          ? join(fileURLToPath(direct.url), direct.subdirectory ?? '')
+          : info
+        local.set(name, { name, info, source, isEditable: direct?.dir_info?.editable === true })
+      }
+    }
+  checkLimit(
+    'the number of packages',
+    packages.size + local.size + (conda?.packages.length ?? 0),
+    LIMITS.environmentPackagesMax,
+  )
+  const platform = `${process.platform}-${process.arch}`
+  return {
+    installed: { python, platform, packages: [...packages.values()], conda: conda?.packages },
+    local: [...local.values()],
+    folders: [toSite(prefix), ...sites, ...(meta ? [meta] : []), prefix],
+  }
+}
+
+async function findPythonVersion(prefix: string, config: string): Promise<string> {
+  const named = /^version(?:_info)? *= *(3\.\d+)/m.exec(config)?.[1] ?? ''
+  // conda also has the link `python3.1`.
+  const found = (await readdir(join(prefix, 'lib'), { withFileTypes: true }))
+    .filter((one) => one.isDirectory() && /^python3\.\d+t?$/.test(one.name) && one.name.includes(named))
+    .find(({ name }) => config !== '' || existsSync(join(prefix, 'lib', name, 'os.py')))
+  if (found === undefined)
+    throw new CodedError('environment.unreadable', { path: prefix, reason: 'it has no CPython 3' })
+  return found.name.slice('python'.length)
+}
+
+function formatUrl({ url, vcs_info, subdirectory }: z.output<typeof directUrlSchema>): string {
+  const place = vcs_info ? `${vcs_info.vcs}+${url}@${vcs_info.commit_id}` : url
+  return dropCredentials(place) + (subdirectory ? `#subdirectory=${subdirectory}` : '')
+}
+
+/** @returns the packages, and the metadata folders of Python that belong to them. */
+async function readConda(meta: string): Promise<{ packages: CondaPackage[]; infos: ReadonlySet<string> }> {
+  const infos = new Set<string>()
+  const needed = new Set<string>()
+  const packages: CondaPackage[] = []
+  for (const file of (await readdir(meta)).filter((name) => name.endsWith('.json')).sort()) {
+    const { name, version, build, url, md5, depends, files } = condaRecordSchema.parse(
+      JSON.parse(await readFile(join(meta, file), 'utf8')),
+    )
+    const own = files.flatMap((path) => /^.*site-packages\/[^/]+\.(?:dist|egg)-info/.exec(path)?.[0] ?? [])
+    for (const path of own) infos.add(join(meta, '..', path))
+    for (const spec of depends) needed.add(spec.replace(/[ [<>=].*/, ''))
+    const link = url?.startsWith('http') ? `${dropCredentials(url)}#${md5 ?? ''}` : undefined
+    packages.push({ name, version, build, url: link, role: own.length > 0 ? 'python' : undefined })
+  }
+  return { packages: packages.map((one) => (needed.has(one.name) ? one : { ...one, role: 'root' })), infos }
+}

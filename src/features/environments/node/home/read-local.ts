@@ -1,0 +1,135 @@
+/**
+ * Reads the packages that came from no index. Their installed files are uploaded, so nothing has to be built again. An editable one
+ * consists of a few files that name its sources.
+ */
+
+import { existsSync } from 'node:fs'
+import { readdir, readFile, stat } from 'node:fs/promises'
+import { basename, dirname, join, relative, resolve } from 'node:path'
+import { checkLimit, formatSize, LIMITS } from '../../../../base/index.ts'
+import { type LocalPackages, PLACEHOLDERS } from '../../core/installed.ts'
+import { pack } from '../packing.ts'
+import { type HomeEnvironment, type LocalPackage, readIfExists } from './read-installed.ts'
+
+type Files = LocalPackages['files']
+
+/** pip writes the second form for a long path. */
+const INTERPRETER = /^#!(.*python.*\n|\/bin\/sh\n'''exec'.*\n' '''\n)/
+const NOT_SOURCES = /^(\.|__pycache__$|node_modules$|build$|dist$|tests?$|docs?$|v?env$)/
+const BINARY = /\.(so|dylib)(\.|$)/
+/** Source code shrinks to about a fifth. */
+const READ_BYTES_MAX = 8 * LIMITS.uploadedPackagesBytesMax
+
+const isBelow = (path: string, folder: string | undefined): boolean =>
+  folder !== undefined && `${path}/`.startsWith(`${folder}/`)
+
+const toLatin1 = (text: string): string => Buffer.from(text).toString('latin1')
+
+/** @param folder the uploaded one. */
+export async function readLocalPackages(
+  { local, folders: [site = ''] }: HomeEnvironment,
+  folder: string | undefined,
+): Promise<LocalPackages> {
+  const all: LocalPackages = { files: [], sources: [], absent: [] }
+  const loose = (await listLoosePaths(site)).filter(
+    (path) => !local.some(({ source }) => isBelow(path, source)),
+  )
+  const packages = [
+    ...local.map((one) => ({ ...one, read: () => readPackage(one, folder) })),
+    ...loose.map((source, at) => ({
+      name: basename(source),
+      source,
+      read: () => readLoosePath(`path-${at}`, source, folder),
+    })),
+  ]
+  for (const { name, source, read } of packages) {
+    const files = await read().catch(() => undefined)
+    const fits =
+      files && Buffer.byteLength(pack([all.files, files]), 'base64') <= LIMITS.uploadedPackagesBytesMax
+    if (fits) all.files.push(...files)
+    else if (folder !== undefined && isBelow(source, folder) && !isBelow(source, site))
+      all.sources.push(relative(folder, source) || '.')
+    else
+      all.absent.push(
+        `${name} (${source} is outside the uploaded folder, and is compiled or larger than ${formatSize(LIMITS.uploadedPackagesBytesMax)})`,
+      )
+  }
+  return all
+}
+
+/** `setup.py develop`, `conda develop` and users write a path into a `.pth` file that no package lists. */
+async function listLoosePaths(site: string): Promise<readonly string[]> {
+  const names = (await readdir(site)).filter((name) => name.endsWith('.pth'))
+  const texts = await Promise.all(names.map((name) => readIfExists(join(site, name))))
+  const lines = texts.flatMap((text) => text.split(/\r?\n/))
+  return lines.filter((line) => line.startsWith('/') && !isBelow(line, site) && existsSync(line))
+}
+
+async function readLoosePath(
+  name: string,
+  source: string,
+  folder: string | undefined,
+): Promise<Files | undefined> {
+  const pth = `site/populi-${name}.pth`
+  if (isBelow(source, folder)) return [[pth, PLACEHOLDERS.folder + toLatin1(source.slice(folder?.length))]]
+  const files = await readFiles(nameFiles(await listSources(source), source, `src/${name}`))
+  return files && [...files, [pth, `${PLACEHOLDERS.layer}/src/${name}`]]
+}
+
+async function readPackage(
+  { name, info, source, isEditable }: LocalPackage,
+  folder: string | undefined,
+): Promise<Files | undefined> {
+  const site = dirname(info)
+  const listed = (await readFile(join(info, 'RECORD'), 'utf8'))
+    .split(/\r?\n/)
+    .flatMap((line) => /^"?(.+?)"?,[^,]*,\d*$/.exec(line)?.[1] ?? [])
+    .map((path) => resolve(site, path))
+    .filter((path) => !/\.pyc$|\.dist-info\/(RECORD$|licenses\/|sboms\/|uv_)/.test(path))
+  const isOutside = isEditable && !isBelow(source, folder)
+  const files = await readFiles([
+    ...nameFiles(listed, site, 'site'),
+    ...nameFiles(listed, resolve(site, '../../../bin'), 'bin'),
+    ...nameFiles(isOutside ? await listSources(source) : [], source, `src/${name}`),
+  ])
+  const [from, to] = isOutside ? [source, `${PLACEHOLDERS.layer}/src/${name}`] : [folder, PLACEHOLDERS.folder]
+  return files?.map(([path, text]) => {
+    if (path.startsWith('bin/')) return [path, text.replace(INTERPRETER, '#!/usr/bin/env python\n')]
+    if (path.endsWith('.dist-info/METADATA')) return [path, text.replace(/\r?\n\r?\n.*/s, '\n')]
+    const namesSources = isEditable && from !== undefined && path.startsWith('site/')
+    return [path, namesSources ? text.replaceAll(toLatin1(from), to) : text]
+  })
+}
+
+/** Pairs the paths below `from` with those that they get in the layer. */
+const nameFiles = (paths: readonly string[], from: string, to: string): Files =>
+  paths.flatMap((path): Files => (isBelow(path, from) ? [[`${to}/${relative(from, path)}`, path]] : []))
+
+/** @returns `undefined` if they cannot be uploaded. */
+async function readFiles(named: Files): Promise<Files | undefined> {
+  if (named.length > LIMITS.uploadedPackageFilesMax || named.some(([name]) => BINARY.test(basename(name))))
+    return undefined
+  const sizes = await Promise.all(named.map(async ([, path]) => (await stat(path)).size))
+  if (sizes.reduce((sum, size) => sum + size, 0) > READ_BYTES_MAX) return undefined
+  const files: Files = []
+  for (const [name, path] of named) files.push([name, await readFile(path, 'latin1')])
+  return files
+}
+
+/** The Python files of a project, and the other files of its packages. */
+async function listSources(root: string): Promise<string[]> {
+  const files: string[] = []
+  const folders = [{ path: root, isPackage: false }]
+  for (const { path, isPackage: isInPackage } of folders) {
+    const entries = await readdir(path, { withFileTypes: true })
+    const isPackage = isInPackage || entries.some(({ name }) => name === '__init__.py')
+    if (entries.some(({ name }) => name === 'pyvenv.cfg' || name === 'conda-meta')) continue
+    for (const entry of entries) {
+      if (isPackage ? /^(\.|__pycache__$)/.test(entry.name) : NOT_SOURCES.test(entry.name)) continue
+      if (entry.isDirectory()) folders.push({ path: join(path, entry.name), isPackage })
+      else if (entry.isFile() && (isPackage || entry.name.endsWith('.py'))) files.push(join(path, entry.name))
+    }
+    checkLimit('the files of a package', files.length + folders.length, LIMITS.uploadedPackageFilesMax)
+  }
+  return files
+}

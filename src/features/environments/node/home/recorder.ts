@@ -1,0 +1,66 @@
+/** Adds to a task's environment what is installed in it now. */
+
+import { statSync } from 'node:fs'
+import { CodedError, describeFileError, LIMITS, type PythonEnvironment } from '../../../../base/index.ts'
+import { pack } from '../packing.ts'
+import { type HomeEnvironment, readInstalled } from './read-installed.ts'
+import { readLocalPackages } from './read-local.ts'
+
+type Recorded = Pick<PythonEnvironment, 'packages' | 'local'>
+
+interface Reading {
+  readonly home: HomeEnvironment
+  readonly stamp: string
+  /** Absent if it has sources, which change without an installation. */
+  readonly recorded: Recorded | undefined
+}
+
+/** An installation within a tick of the file system's clock may have left the same stamp. */
+const SETTLED_MS = 2000
+
+function readStamp({ folders }: HomeEnvironment): string {
+  const times = folders.map((path) => statSync(path, { throwIfNoEntry: false })?.ctimeMs ?? 0)
+  return times.join()
+}
+
+export class EnvironmentRecorder {
+  private readonly readings = new Map<string, Reading>()
+  private readonly readUnixMs: () => number
+
+  constructor(readUnixMs: () => number) {
+    this.readUnixMs = readUnixMs
+  }
+
+  /** @param folder the uploaded one. @throws CodedError `environment.unreadable`, `limit.exceeded` */
+  async record(environment: PythonEnvironment, folder: string | undefined): Promise<PythonEnvironment> {
+    const { prefix } = environment
+    if (prefix === undefined) return environment
+    try {
+      return { ...environment, ...(await this.read(prefix, folder)) }
+    } catch (cause) {
+      if (cause instanceof CodedError) throw cause
+      throw new CodedError(
+        'environment.unreadable',
+        { path: prefix, reason: describeFileError(cause) },
+        { cause },
+      )
+    }
+  }
+
+  private async read(prefix: string, folder: string | undefined): Promise<Recorded> {
+    const [key, beganUnixMs] = [`${prefix}\0${folder}`, this.readUnixMs()]
+    const known = this.readings.get(key)
+    const isCurrent = known !== undefined && known.stamp === readStamp(known.home)
+    if (isCurrent && known.recorded) return known.recorded
+    const home = isCurrent ? known.home : await readInstalled(prefix)
+    const local = await readLocalPackages(home, folder)
+    const hasLocal = local.files.length + local.sources.length + local.absent.length > 0
+    const recorded = { packages: pack(home.installed), local: hasLocal ? pack(local) : undefined }
+    const hasSources = local.absent.length > 0 || local.files.some(([path]) => path.startsWith('src/'))
+    const stamp = readStamp(home)
+    if (this.readings.size >= LIMITS.rememberedEnvironmentsMax) this.readings.clear()
+    if (stamp.split(',').every((ms) => Number(ms) < beganUnixMs - SETTLED_MS))
+      this.readings.set(key, { home, stamp, recorded: hasSources ? undefined : recorded })
+    return recorded
+  }
+}

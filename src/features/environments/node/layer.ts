@@ -1,0 +1,80 @@
+/**
+ * A task's own layer over a built environment, which many tasks share and none may change. It has the uploaded packages, and takes what
+ * the command installs. Over a virtual environment it is another one, and over conda the user's site (`PYTHONUSERBASE`).
+ */
+
+import {
+  copyFileSync,
+  type Dirent,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readlinkSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
+import { dirname, join } from 'node:path'
+import { KiB } from '../../../base/index.ts'
+import { type LocalPackages, PLACEHOLDERS } from '../core/installed.ts'
+
+/** Tells a layer from an environment that a command has made. */
+export const LAYER_MARKER = '.populi-layer'
+/** A larger program is no script, and does not look for the Python beside it. */
+const SCRIPT_BYTES_MAX = 16 * KiB
+/** Deep enough for a package to add its own `share/jupyter/kernels/NAME`. */
+const MIRRORED_LEVELS = 3
+
+interface LayerPlan {
+  /** The built environment. A guest may have made it, so no link in it is followed. */
+  readonly base: string
+  readonly isConda: boolean
+  readonly python: string
+  readonly files: LocalPackages['files']
+  /** The values of `PLACEHOLDERS`. */
+  readonly folder: string
+  readonly layer: string
+}
+
+/** @param at does not exist yet. @throws the errors of `node:fs` */
+export function writeLayer(at: string, plan: LayerPlan): void {
+  const site = join(at, `lib/python${plan.python}/site-packages`)
+  for (const folder of [site, join(at, 'bin')]) mkdirSync(folder, { recursive: true })
+  writeFileSync(join(at, LAYER_MARKER), '')
+  const toLatin1 = (text: string): string => Buffer.from(text).toString('latin1')
+  // These come first, so that none is written through a link.
+  for (const [name, text] of plan.files) {
+    const path = name.startsWith('site/') ? join(site, name.slice('site/'.length)) : join(at, name)
+    const content = text
+      .replaceAll(PLACEHOLDERS.folder, () => toLatin1(plan.folder))
+      .replaceAll(PLACEHOLDERS.layer, () => toLatin1(plan.layer))
+    mkdirSync(dirname(path), { recursive: true })
+    writeFileSync(path, content, { encoding: 'latin1', mode: name.startsWith('bin/') ? 0o755 : 0o644 })
+  }
+  if (plan.isConda) return
+  const base = JSON.stringify(join(plan.base, `lib/python${plan.python}/site-packages`))
+  writeFileSync(join(site, '00-populi.pth'), `import site; site.addsitedir(${escapeNonAscii(base)})\n`)
+  const isPrivate = (name: string): boolean => name === 'lib' || name === 'lib64'
+  for (const entry of lstatSync(plan.base).isDirectory() ? listEntries(plan.base) : [])
+    if (!isPrivate(entry.name))
+      mirror(entry, join(at, entry.name), entry.name === 'bin' ? 1 : MIRRORED_LEVELS, true)
+  if (!lstatSync(join(at, 'lib64'), { throwIfNoEntry: false })) symlinkSync('lib', join(at, 'lib64'))
+}
+
+const listEntries = (folder: string): Dirent[] => readdirSync(folder, { withFileTypes: true })
+
+/** Python before 3.13 reads a `.pth` file in the encoding of the locale. */
+const escapeNonAscii = (text: string): string =>
+  text.replace(/[^ -~]/gu, (one) => `\\U${one.codePointAt(0)?.toString(16).padStart(8, '0')}`)
+
+/** @param copies a small file is copied, because a script finds its environment by its real path. */
+function mirror(entry: Dirent, to: string, levels: number, copies: boolean): void {
+  const from = join(entry.parentPath, entry.name)
+  if (entry.isDirectory() && levels > 0) {
+    mkdirSync(to, { recursive: true })
+    for (const inner of listEntries(from))
+      mirror(inner, join(to, inner.name), levels - 1, entry.name === 'bin')
+  } else if (lstatSync(to, { throwIfNoEntry: false }) !== undefined) return
+  else if (entry.isSymbolicLink()) symlinkSync(copies ? readlinkSync(from) : from, to)
+  else if (copies && entry.isFile() && lstatSync(from).size <= SCRIPT_BYTES_MAX) copyFileSync(from, to)
+  else symlinkSync(from, to)
+}

@@ -1,0 +1,266 @@
+/**
+ * What a worker has built for the environments of tasks. An entry counts only with its record, which is written after its files are on
+ * disk. Each guest has entries and a download cache of its own.
+ *
+ *   <owner>/<hash>/files     a virtual environment, a conda environment or a tool
+ *   <owner>/<hash>/record    its name, and what it lacks; the time of its last use is the file's
+ *   <owner>/cache            the downloads of uv and micromamba, to which the entries have hard links
+ *   <owner>/unsynced         the boot in which the cache was written and not synced
+ *   layers/<hash>            see `layer.ts`
+ */
+
+import { execFile } from 'node:child_process'
+import { createHash, randomUUID } from 'node:crypto'
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  utimesSync,
+} from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+import { promisify } from 'node:util'
+import { z } from 'zod'
+import { LIMITS, tryOrUndefined } from '../../../base/index.ts'
+import { type Scheduler, untilAborted } from '../../../node/index.ts'
+import { bootId, makeFolderSync, replaceFileSync } from '../../../os/index.ts'
+import type { TaskCache } from '../../files/index.ts'
+
+const recordSchema = z.object({
+  name: z.string(),
+  notices: z.array(z.object({ code: z.string(), text: z.string() })).readonly(),
+})
+type EntryRecord = z.output<typeof recordSchema>
+
+export interface Entry extends EntryRecord {
+  readonly folder: string
+}
+
+export interface BuildPlace {
+  /** Empty at first. The build may write here and into `cache`. */
+  readonly folder: string
+  readonly cache: string
+  readonly signal: AbortSignal
+  /** Takes the last line of an installer, or an empty one at its start. */
+  readonly report: (line: string) => void
+}
+
+export interface EntryRequest {
+  readonly owner: string
+  /** Everything that the result depends on. */
+  readonly key: unknown
+  readonly name: string
+  /** A path in the entry without which it is built again, such as a link to a Python of the machine. */
+  readonly proof: string
+  readonly build: (place: BuildPlace) => Promise<EntryRecord['notices']>
+}
+
+/** A task or a build that waits for entries. It holds them until `release`. */
+export interface EntryUser extends Pick<BuildPlace, 'signal' | 'report'> {
+  readonly held: Set<string>
+  /** A failure counts only for users with the same, because one with other credentials may succeed. */
+  readonly variant: string
+}
+
+interface Build {
+  readonly done: Promise<Entry>
+  readonly aborter: AbortController
+  readonly users: Set<EntryUser>
+}
+
+const LAYERS = 'layers'
+const TRASH = 'trash'
+const run = promisify(execFile)
+export const hashOf = (value: unknown): string =>
+  createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 20)
+const listNames = (folder: string): string[] => (existsSync(folder) ? readdirSync(folder) : [])
+
+export class EnvironmentStore implements TaskCache {
+  private readonly root: string
+  private readonly scheduler: Pick<Scheduler, 'now'>
+  private readonly users = new Set<Pick<EntryUser, 'held'>>()
+  private readonly builds = new Map<string, Build>()
+  private readonly failures = new Map<string, { readonly error: unknown; readonly untilMs: number }>()
+  private emptying: Promise<unknown> = Promise.resolve()
+
+  constructor(root: string, scheduler: Pick<Scheduler, 'now'>) {
+    this.root = root
+    this.scheduler = scheduler
+  }
+
+  locate({ owner, key }: Pick<EntryRequest, 'owner' | 'key'>): string {
+    return join(this.root, owner, hashOf(key), 'files')
+  }
+
+  locateLayer(key: string): string {
+    return join(this.root, LAYERS, hashOf(key))
+  }
+
+  hold(user: Pick<EntryUser, 'held'>, folder: string): void {
+    this.users.add(user)
+    user.held.add(folder)
+  }
+
+  release(user: Pick<EntryUser, 'held'>): void {
+    this.users.delete(user)
+  }
+
+  isHeld(folder: string): boolean {
+    return [...this.users].some(({ held }) => held.has(folder))
+  }
+
+  /** @returns `undefined` unless it is built. */
+  find(request: Pick<EntryRequest, 'owner' | 'key' | 'proof'>, user: EntryUser): Entry | undefined {
+    const folder = this.locate(request)
+    const record = existsSync(join(folder, request.proof)) ? this.readRecord(folder) : undefined
+    if (record === undefined) return undefined
+    this.hold(user, folder)
+    tryOrUndefined(() => utimesSync(join(folder, '../record'), new Date(), new Date()))
+    return { ...record, folder }
+  }
+
+  /** Users of the same entry share one build, which ends when the last of them leaves. */
+  async require(request: EntryRequest, user: EntryUser): Promise<Entry> {
+    const folder = this.locate(request)
+    for (let old = this.builds.get(folder); old?.aborter.signal.aborted; old = this.builds.get(folder))
+      await untilAborted(
+        old.done.catch(() => undefined),
+        user.signal,
+      )
+    user.signal.throwIfAborted()
+    const found = this.find(request, user)
+    if (found !== undefined) return found
+    const failure = this.failures.get(folder + user.variant)
+    if (failure !== undefined && this.scheduler.now() < failure.untilMs) throw failure.error
+    this.hold(user, folder)
+    const build = this.builds.get(folder) ?? this.begin(request, user.variant)
+    build.users.add(user)
+    try {
+      return await untilAborted(build.done, user.signal)
+    } finally {
+      build.users.delete(user)
+      if (build.users.size === 0) build.aborter.abort()
+    }
+  }
+
+  /** Lets the next task build the entry again, unless one still uses it. */
+  discard(folder: string): void {
+    if (!this.isHeld(folder)) void this.remove(dirname(folder))
+  }
+
+  forgetFailures(): void {
+    this.failures.clear()
+  }
+
+  list(): ReturnType<TaskCache['list']> {
+    for (const name of listNames(join(this.root, LAYERS)))
+      if (!this.isHeld(join(this.root, LAYERS, name))) void this.remove(join(this.root, LAYERS, name))
+    const owners = listNames(this.root).filter((name) => name !== LAYERS && name !== TRASH)
+    return owners.flatMap((owner) =>
+      listNames(join(this.root, owner)).flatMap((id) => {
+        const [folder, files] = [join(this.root, owner, id), join(this.root, owner, id, 'files')]
+        if (id.startsWith('unsynced')) return []
+        // The cache counts as the oldest, so that it has only the bytes which no entry shares.
+        const isCache = id === 'cache'
+        const stats = statSync(join(folder, 'record'), { throwIfNoEntry: false }) ?? statSync(folder)
+        const name = isCache
+          ? 'downloads of Python packages'
+          : (this.readRecord(files)?.name ?? 'an unfinished environment')
+        const usedUnixMs = Math.floor(
+          isCache ? Math.min(stats.mtimeMs, stats.birthtimeMs || stats.mtimeMs) : stats.mtimeMs,
+        )
+        return {
+          folder,
+          name,
+          usedUnixMs,
+          isTaken: isCache ? this.isBuildingIn(dirname(folder)) : this.isHeld(files),
+        }
+      }),
+    )
+  }
+
+  async delete(folders: readonly string[]): Promise<void> {
+    const own = folders.filter((one) => dirname(dirname(one)) === this.root)
+    const entries = own.filter((one) => basename(one) !== 'cache' && !this.isHeld(join(one, 'files')))
+    // The files of an entry are freed only with their links in the cache.
+    const caches = new Set(
+      own.map((one) => join(one, '../cache')).filter((one) => !this.isBuildingIn(dirname(one))),
+    )
+    await Promise.all([...entries, ...caches].map((one) => this.remove(one)))
+  }
+
+  /** Takes a folder out of its place at once, and deletes it without blocking. Never rejects. */
+  remove(folder: string): Promise<unknown> {
+    const trash = join(this.root, TRASH)
+    const moved = tryOrUndefined(() => {
+      mkdirSync(trash, { recursive: true })
+      renameSync(folder, join(trash, randomUUID()))
+      return trash
+    })
+    if (moved === undefined) return existsSync(folder) ? deleteTree(folder) : Promise.resolve()
+    this.emptying = this.emptying.then(() =>
+      Promise.all(listNames(trash).map((name) => deleteTree(join(trash, name)))),
+    )
+    return this.emptying
+  }
+
+  private begin(request: EntryRequest, variant: string): Build {
+    const folder = this.locate(request)
+    const [aborter, users] = [new AbortController(), new Set<EntryUser>()]
+    const report: BuildPlace['report'] = (line) => {
+      for (const user of users) user.report(line)
+    }
+    const done = this.build(request, {
+      folder,
+      cache: join(folder, '../../cache'),
+      signal: aborter.signal,
+      report,
+    })
+      .catch(async (error: unknown) => {
+        await this.remove(dirname(folder))
+        if (this.failures.size >= LIMITS.workerPreparationsMax) this.failures.clear()
+        if (!aborter.signal.aborted)
+          this.failures.set(folder + variant, {
+            error,
+            untilMs: this.scheduler.now() + LIMITS.failedBuildRememberedMs,
+          })
+        throw error
+      })
+      .finally(() => this.builds.delete(folder))
+    const build = { done, aborter, users }
+    this.builds.set(folder, build)
+    return build
+  }
+
+  private async build({ name, build }: EntryRequest, place: BuildPlace): Promise<Entry> {
+    const { folder, cache } = place
+    const marker = join(cache, '../unsynced')
+    await this.remove(dirname(folder))
+    // Installers do not sync, so after a power cut they would link to empty files.
+    if (existsSync(marker) && readFileSync(marker, 'utf8') !== bootId()) await this.remove(cache)
+    for (const one of [folder, cache]) makeFolderSync(one, 0o700)
+    replaceFileSync(marker, bootId())
+    const record = { name, notices: await build(place) }
+    await run('sync', ['-f', folder])
+    replaceFileSync(join(folder, '../record'), JSON.stringify(record))
+    if (!this.isBuildingIn(dirname(cache), folder)) rmSync(marker, { force: true })
+    return { ...record, folder }
+  }
+
+  private isBuildingIn(owner: string, except?: string): boolean {
+    return [...this.builds.keys()].some((one) => one !== except && one.startsWith(`${owner}/`))
+  }
+
+  private readRecord(folder: string): EntryRecord | undefined {
+    return tryOrUndefined(() =>
+      recordSchema.parse(JSON.parse(readFileSync(join(folder, '../record'), 'utf8'))),
+    )
+  }
+}
+
+/** `rm` follows no link, also if another process swaps one in meanwhile. A package may have made its folders read-only. */
+const deleteTree = (path: string): Promise<unknown> =>
+  run('sh', ['-c', 'rm -rf "$0" || { chmod -R u+rwx "$0"; rm -rf "$0"; }', path]).catch(() => undefined)

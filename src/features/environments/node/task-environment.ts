@@ -1,0 +1,262 @@
+/** The environment of one attempt or preparation: it is built before the copy is filled, and activated afterwards. */
+
+import { existsSync, lstatSync, mkdirSync, readdirSync, renameSync } from 'node:fs'
+import { dirname, join, relative } from 'node:path'
+import {
+  describeFileError,
+  type ExecutionId,
+  formatNoticeLines,
+  type Notice,
+  notice,
+  type PythonEnvironment,
+  toCodedError,
+  tryOrUndefined,
+} from '../../../base/index.ts'
+import { findProgram } from '../../../exec/index.ts'
+import { type AttemptStep, executionIdOf, type StepInit, type StepOutput } from '../../../node/index.ts'
+import { type Command, NO_FILE_PROGRESS } from '../../../task/index.ts'
+import { type Activation, activate, activationSchema, type CommandChange } from '../core/activation.ts'
+import type { GpuTarget } from '../core/gpu-builds.ts'
+import {
+  type Installed,
+  installedSchema,
+  type LocalPackages,
+  localPackagesSchema,
+} from '../core/installed.ts'
+import { isDiskFull } from '../core/installer-output.ts'
+import type { EnvironmentBuilder } from './build/builder.ts'
+import { LAYER_MARKER, writeLayer } from './layer.ts'
+import { unpack } from './packing.ts'
+import type { Entry, EntryUser, EnvironmentStore } from './store.ts'
+
+const REPORT_MS = 250
+const NO_LOCAL_PACKAGES: LocalPackages = { files: [], sources: [], absent: [] }
+
+interface TaskEnvironmentInit extends StepInit {
+  readonly command: Command
+  readonly environment: PythonEnvironment
+  readonly store: EnvironmentStore
+  readonly builder: EnvironmentBuilder
+  readonly node: string
+  /** The name under which `populi files --on` lists it. */
+  readonly name: string
+  readonly variant: string
+  readonly target: GpuTarget | undefined
+  readonly activations: Map<ExecutionId, Activation>
+  readonly now: () => number
+  readonly readSearchPath: () => string
+  readonly findCopy: () => string | undefined
+  /** Evicts at least this many copies and caches, and more if space is short. */
+  readonly evict: (count: number) => Promise<unknown>
+  /** How the worker's own Python differs. */
+  readonly compare: (installed: Installed) => Promise<string>
+}
+
+export class TaskEnvironment {
+  private readonly init: TaskEnvironmentInit
+  private readonly user: EntryUser
+  private installed: Installed | undefined
+  private local = NO_LOCAL_PACKAGES
+  private entry: Entry | undefined
+  private readonly last: string[] = []
+  private uv = ''
+  private failure: readonly Notice[] | undefined
+  private layer: string | undefined
+  private hasBuilt = false
+
+  constructor(init: TaskEnvironmentInit) {
+    this.init = init
+    let reportedAt = Number.NEGATIVE_INFINITY
+    const report: EntryUser['report'] = (line) => {
+      if (line === '' ? this.hasBuilt : init.now() - reportedAt < REPORT_MS) return
+      if (line !== '') reportedAt = init.now()
+      this.hasBuilt = true
+      const engine = this.installed?.conda ? 'micromamba' : 'uv'
+      init.report({ ...NO_FILE_PROGRESS, pull: { image: 'your Python environment', engine, line } })
+    }
+    this.user = { signal: init.signal, report, variant: init.variant, held: new Set() }
+  }
+
+  listSteps(): readonly AttemptStep[] {
+    const { store, activations, record } = this.init
+    const build: AttemptStep = {
+      prepare: () => this.build().finally(() => store.release(this.user)),
+      start: () =>
+        this.build().then(
+          () => ({}),
+          (thrown: unknown) => this.giveUp(thrown),
+        ),
+    }
+    const activation: AttemptStep = {
+      needsCopy: true,
+      start: () => this.activate(),
+      resume: ({ environment }) => {
+        const saved = tryOrUndefined(() => activationSchema.parse(JSON.parse(environment ?? '')))
+        if (saved === undefined) return
+        this.layer = saved.layer
+        for (const folder of [saved.entries, saved.layer ?? []].flat()) store.hold(this.user, folder)
+        activations.set(executionIdOf(record), saved)
+      },
+      cleanUp: ({ cause, exitCode }) => {
+        activations.delete(executionIdOf(record))
+        store.release(this.user)
+        if (this.layer !== undefined && !store.isHeld(this.layer)) void store.remove(this.layer)
+        // The command may have failed for what it lacks, and the user may remove the cause.
+        if (cause === 'exited' && exitCode !== 0 && this.entry?.notices.length)
+          store.discard(this.entry.folder)
+        return undefined
+      },
+    }
+    return [build, activation]
+  }
+
+  private async build(): Promise<void> {
+    const { store, evict } = this.init
+    try {
+      await this.requireEntries()
+    } catch (thrown) {
+      if (!isDiskFull(toCodedError(thrown).message) && (thrown as NodeJS.ErrnoException).code !== 'ENOSPC')
+        throw thrown
+      await evict(Number.MAX_SAFE_INTEGER)
+      store.forgetFailures()
+      // The downloads of a build that cannot fit must not stay on a full disk.
+      await this.requireEntries().catch((again: unknown) => evict(1).then(() => Promise.reject(again)))
+    }
+    if (this.hasBuilt) evict(0).catch(() => undefined)
+  }
+
+  private async requireEntries(): Promise<void> {
+    const { environment, builder, target, name, readSearchPath } = this.init
+    const { packages, local, tools = [], python, indexes } = environment
+    this.last.length = 0
+    if (packages !== undefined) {
+      this.installed = unpack(installedSchema, packages)
+      this.local = local === undefined ? NO_LOCAL_PACKAGES : unpack(localPackagesSchema, local)
+      this.entry = await builder.requirePackages(this.installed, { indexes, name }, target, this.user)
+      builder.holdPython(this.installed.python, this.user)
+      if (this.local.sources.length > 0) this.uv = join(await builder.requireTool('uv', this.user), 'uv')
+    }
+    const lacks = (program: string): boolean => !tryOrUndefined(() => findProgram(program, readSearchPath()))
+    for (const tool of tools.filter(lacks)) this.last.push(await builder.requireTool(tool, this.user))
+    if (python !== undefined && lacks(`python${python.version}`))
+      this.last.push(await builder.requirePython(python.version, this.user))
+  }
+
+  /** A task that worked before its environment was recorded still runs. */
+  private async giveUp(thrown: unknown): Promise<StepOutput> {
+    const { signal, node, compare } = this.init
+    signal.throwIfAborted()
+    const { code, details, message } = toCodedError(thrown)
+    const cause =
+      code === 'environment.build_failed'
+        ? String(details['reason'])
+        : code === 'internal'
+          ? describeFileError(thrown)
+          : message
+    const difference = this.installed && !this.entry ? await compare(this.installed) : ''
+    this.failure = notice('environment.not_built', { node, cause, difference })
+    return {}
+  }
+
+  private activate(): StepOutput {
+    const { environment, command, store, activations, record, node, findCopy } = this.init
+    const { inside, prefix, python, launcher } = environment
+    const copy = findCopy()
+    // A guest's other commands could swap a folder on the way for a link.
+    const inCopy = copy && inside && /^(?!\.\.?$)[^/]+$/.test(inside) ? join(copy, inside) : undefined
+    if (inCopy && existsSync(join(inCopy, LAYER_MARKER)) && !store.isHeld(inCopy)) void store.remove(inCopy)
+    const activation: Activation = {
+      first: copy && inside && command.files?.setup ? [join(copy, inside, 'bin')] : [],
+      searchPath: this.init.readSearchPath(),
+      last: this.last,
+      variables: python && !python.isPinned ? { UV_PYTHON: python.version } : {},
+      ...(this.entry && this.installed && this.addLayer(this.entry, this.installed, copy, inCopy)),
+      entries: [...this.user.held].filter((one) => one !== this.layer),
+    }
+    activations.set(executionIdOf(record), activation)
+    const { sources, absent } = this.entry ? this.local : NO_LOCAL_PACKAGES
+    const change = {
+      launcher,
+      homePaths: [
+        prefix ?? [],
+        inside ? relative(`/${command.files?.inside ?? ''}`, `/${inside}`) : [],
+      ].flat(),
+      installs: copy && sources.length > 0 ? [this.uv, ...sources.map((one) => join(copy, one))] : undefined,
+    }
+    const notices = [
+      ...(this.failure ?? []),
+      ...(this.entry?.notices ?? []),
+      ...notice('environment.incomplete', { node, packages: absent }),
+    ]
+    const output = buildActivationOutput(activation, change)
+    return {
+      ...output,
+      // A program that is missing must not hide the notice, which is printed only after a start.
+      ...(this.failure && { adapt: (asked) => withEnvProgram(output.adapt(asked)) }),
+      notices: formatNoticeLines(notices),
+      saved: { environment: JSON.stringify(activation) },
+    }
+  }
+
+  /** The layer takes the place that the environment has at home, so that scripts find it, unless a command has made its own there. */
+  private addLayer(
+    entry: Entry,
+    installed: Installed,
+    copy: string | undefined,
+    inCopy: string | undefined,
+  ): Partial<Activation> {
+    const { store, record } = this.init
+    const [base, isConda] = [join(entry.folder, 'env'), installed.conda !== undefined]
+    const beside = store.locateLayer(copy ?? executionIdOf(record))
+    const isFree =
+      inCopy && !isConda && (store.isHeld(inCopy) || !lstatSync(inCopy, { throwIfNoEntry: false }))
+    const layer = isFree ? inCopy : beside
+    // The members in a shared copy share their layer too.
+    if (!store.isHeld(layer)) {
+      if (existsSync(beside)) void store.remove(beside)
+      mkdirSync(dirname(beside), { recursive: true })
+      writeLayer(beside, {
+        base,
+        isConda,
+        python: installed.python,
+        files: this.local.files,
+        folder: copy ?? '',
+        layer,
+      })
+      if (layer !== beside) renameSync(beside, layer)
+    }
+    this.layer = layer
+    store.hold(this.user, layer)
+    if (!isConda)
+      return { layer, prefix: layer, first: [join(layer, 'bin')], variables: { VIRTUAL_ENV: layer } }
+    const scripts = tryOrUndefined(() => readdirSync(join(base, 'etc/conda/activate.d'))) ?? []
+    return {
+      layer,
+      prefix: base,
+      first: [join(layer, 'bin'), join(base, 'bin')],
+      variables: { CONDA_PREFIX: base, PYTHONUSERBASE: layer },
+      hasScripts: scripts.some((name) => name.endsWith('.sh')),
+    }
+  }
+}
+
+const withEnvProgram = (command: Command): Command => ({
+  ...command,
+  argv: ['/usr/bin/env', '--', ...command.argv],
+})
+
+export function buildActivationOutput(
+  activation: Activation,
+  change?: CommandChange,
+): StepOutput & Required<Pick<StepOutput, 'adapt'>> {
+  const { entries, layer } = activation
+  return {
+    adapt: (command) => ({
+      ...command,
+      ...(activate(command, activation, change) as Pick<Command, 'argv' | 'env'>),
+    }),
+    readOnlyFolders: entries,
+    // One in the copy is mounted with that.
+    folders: layer !== undefined && dirname(layer).endsWith('/environments/layers') ? [layer] : [],
+  }
+}

@@ -1,0 +1,123 @@
+/** On the worker: gives each attempt the steps for its environment, and a command inside another task that task's environment. */
+
+import { randomUUID } from 'node:crypto'
+import { join } from 'node:path'
+import {
+  acceptsGpuKind,
+  type ExecutionId,
+  isInstallerVariable,
+  LIMITS,
+  present,
+} from '../../../base/index.ts'
+import { NO_DEADLINE } from '../../../exec/index.ts'
+import type { AttemptStep, Executor, Host, StepInit } from '../../../node/index.ts'
+import { type Command, commandOf, type OfferRecord } from '../../../task/index.ts'
+import { filesFeature } from '../../files/index.ts'
+import { GUEST_DEFAULT_ENV } from '../../guests/index.ts'
+import type { Activation } from '../core/activation.ts'
+import { renamePoetryCredentials } from '../core/credentials.ts'
+import { chooseNvidiaTarget, type GpuTarget } from '../core/gpu-builds.ts'
+import { describeDifference, type Installed } from '../core/installed.ts'
+import { listPackagesIn } from '../core/installer-output.ts'
+import { EnvironmentBuilder, OWN } from './build/builder.ts'
+import { EnvironmentStore, hashOf } from './store.ts'
+import { buildActivationOutput, TaskEnvironment } from './task-environment.ts'
+
+const LIST_PACKAGES = `import sys; print('python==%d.%d' % sys.version_info[:2]); from importlib import metadata
+for one in metadata.distributions(): print('%s==%s' % (one.metadata['Name'], one.version))`
+const LIST_MS_MAX = 10_000
+
+export class WorkerEnvironments {
+  readonly store: EnvironmentStore
+  private readonly host: Host
+  private readonly activations = new Map<ExecutionId, Activation>()
+
+  constructor(host: Host) {
+    this.host = host
+    this.store = new EnvironmentStore(join(host.dataDir, 'files/environments'), host.scheduler)
+  }
+
+  listSteps(init: StepInit): readonly AttemptStep[] {
+    const { host, store, activations } = this
+    const { record } = init
+    const command = record.work && commandOf(record.work)
+    if (command?.inside !== undefined) return this.listNestedSteps(command.inside)
+    if (command?.environment === undefined || record.resources?.image !== undefined) return []
+    const { environment, env, secrets = {} } = command
+    const isGuest = host.hooks.one('guests')?.list().includes(record.submitter) === true
+    const given = Object.entries(env).filter(([name]) => isInstallerVariable(name))
+    const confined: Executor = {
+      run: (spec, reader) =>
+        host.guardian.run(host.hooks.one('guests')?.confine(record, spec) ?? spec, reader),
+    }
+    const builder = new EnvironmentBuilder({
+      store,
+      node: host.identity.nodeId,
+      owner: isGuest ? record.submitter : OWN,
+      executor: host.guardian,
+      confined,
+      variables: renamePoetryCredentials(Object.fromEntries(given)),
+      secrets: given.flatMap(([name, value]) => (name in secrets && value !== '' ? value : [])),
+      settings: given.map(([name, value]) => (name in secrets ? name : `${name}=${value}`)).sort(),
+    })
+    const of = isGuest ? ` of ${host.registry.nameOf(record.submitter)}` : ''
+    return new TaskEnvironment({
+      ...init,
+      command,
+      environment,
+      store,
+      builder,
+      activations,
+      node: host.identity.nodeId,
+      name: `environment ${environment.prefix?.split('/').slice(-2).join('/')}${of}`,
+      variant: hashOf(given),
+      target: this.chooseTarget(record),
+      now: () => host.scheduler.now(),
+      readSearchPath: () => this.readSearchPath(isGuest),
+      findCopy: () => host.hooks.taskFiles?.copyOf?.(record)?.folder,
+      evict: (count) => present(host.use(filesFeature), 'the feature files').kept.cleanUp(count),
+      compare: (installed) => this.compare(confined, command, installed),
+    }).listSteps()
+  }
+
+  private listNestedSteps(around: string): readonly AttemptStep[] {
+    const activation = this.activations.get(around as ExecutionId)
+    return activation ? [{ start: () => buildActivationOutput(activation) }] : []
+  }
+
+  private readSearchPath(isGuest: boolean): string {
+    const { config, loginPath } = this.host
+    const own = config.commandsEnv['PATH'] ?? loginPath?.current ?? process.env['PATH']
+    return (isGuest ? GUEST_DEFAULT_ENV['PATH'] : own) ?? '/usr/bin:/bin'
+  }
+
+  /** Only tasks that wait for GPUs are prepared, and it is not known yet which card one gets. */
+  private chooseTarget({ resources = {}, isPreparation }: OfferRecord): GpuTarget | undefined {
+    if (!resources.gpus && !isPreparation) return undefined
+    const cards = this.host.gpus.list().filter(({ kind = 'nvidia' }) => acceptsGpuKind(resources, kind))
+    const nvidia = cards.filter(({ kind = 'nvidia' }) => kind === 'nvidia')
+    if (nvidia.length === 0) return cards.length > 0 ? { kind: 'amd' } : undefined
+    const { nvidia_driver_version, cuda_driver_version } = this.host.machineFields()
+    return chooseNvidiaTarget(
+      { driver: nvidia_driver_version?.toString(), cuda: cuda_driver_version?.toString() },
+      nvidia.map(({ computeCapability }) => Number(computeCapability)),
+    )
+  }
+
+  private async compare(executor: Executor, { env }: Command, installed: Installed): Promise<string> {
+    let output = ''
+    const spec = {
+      executionId: `build-${randomUUID()}` as ExecutionId,
+      argv: ['python3', '-c', LIST_PACKAGES],
+      cwd: '/',
+      env,
+      deadline: NO_DEADLINE,
+    } as const
+    const execution = executor.run(spec, async (_, chunk) => {
+      output = (output + Buffer.from(chunk).toString()).slice(0, LIMITS.installerOutputCharsMax)
+    })
+    const stopTimer = this.host.scheduler.after(LIST_MS_MAX, () => execution.end('timeout'))
+    const { exitCode } = await execution.ended.finally(stopTimer)
+    return exitCode === 0 ? describeDifference(installed, listPackagesIn(output)) : ''
+  }
+}

@@ -1,0 +1,227 @@
+/** Virtual environments with packages of an index on loopback. The worker downloads uv from PyPI. `test/projects` has the real tools. */
+import { randomBytes } from 'node:crypto'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { z } from 'zod'
+import { PYTHON } from '../../bootstrap/python/environment.ts'
+import { writeWheel } from '../../bootstrap/release/wheel.ts'
+import { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
+import { NIGHTLY } from '../nightly.ts'
+import { BareWorker } from './support/bare-worker.ts'
+import { untilConnected } from './support/conditions.ts'
+import { canRunLaptopAndDesk } from './support/laptop-and-desk.ts'
+import { buildWheel, PackageIndex } from './support/package-index.ts'
+
+const PIP = '/usr/bin/python3 -m pip --python .venv/bin/python install -q'
+const SHOW = `python3 -c 'import tiny; tiny.main()'`
+
+describe.runIf(canRunLaptopAndDesk())('a worker that has none of the packages', () => {
+  let mesh: BareWorker
+
+  beforeAll(async () => {
+    mesh = new BareWorker()
+    await mesh.start()
+  })
+  afterAll(() => mesh.end())
+
+  /** A project whose active environment `.venv` has this version of `tiny`. */
+  async function openProject(url: string, version: number, node = mesh.laptop) {
+    const user = mesh.openShell({ PIP_INDEX_URL: url }, node)
+    await user.does(
+      `git init -q; echo .venv >.gitignore; python3 -m venv --without-pip .venv; ${PIP} tiny==${version}`,
+    )
+    const type = (script: string) => user.type(`. .venv/bin/activate; ${script}`)
+    const does = (script: string) => user.does(`. .venv/bin/activate; ${script}`)
+    return { user, type, does, out: async (script: string) => (await does(script)).out }
+  }
+
+  it('gives the versions of home to a command that names a program of the environment, and to no other', async () => {
+    using index = await new PackageIndex().start()
+    const { user, out, type } = await openProject(index.url, 1)
+    const before = index.requests
+    expect(await out(`$RUN -- sh -c 'echo "[$VIRTUAL_ENV]"'`)).toBe('[]')
+    expect((await type(`$RUN --no-environment -- ${SHOW}`)).err).toContain('ModuleNotFoundError')
+    expect(index.requests).toBe(before)
+
+    expect(await out(`$RUN -- ${SHOW}; $RUN -- tiny`)).toBe('tiny 1\ntiny 1')
+    const built = index.requests
+    await user.does(
+      `printf '. .venv/bin/activate\\ntiny\\n' >go.sh; printf 'all:\\n\\t@.venv/bin/tiny\\n' >Makefile`,
+    )
+    for (const command of ['.venv/bin/tiny', '"$PWD/.venv/bin/tiny"', 'bash go.sh', 'make'])
+      expect(await user.does(`$RUN -- ${command}`)).toMatchObject({ out: 'tiny 1', err: '' })
+    expect(index.requests).toBe(built)
+  })
+
+  it('keeps what a command installs from other tasks, and gives `exec` the environment, also after a restart', async () => {
+    using index = await new PackageIndex().start()
+    const { user, out } = await openProject(index.url, 2)
+    const script = `${PIP} --index-url ${index.url} tiny==3; tiny; $WAIT`
+    const id = await out(`populi submit --on desk --keeper here --files -- sh -c "${script}"`)
+    await user.until(`populi logs ${id}`, 'tiny 3')
+    expect(await out('$RUN -- tiny')).toBe('tiny 2')
+    await mesh.desk.crash()
+    await mesh.desk.up()
+    await user.until(`populi exec ${id} -- tiny`, 'tiny 3')
+    await user.does(`touch $GATE; populi wait ${id}`)
+    expect(await out('$RUN -- tiny')).toBe('tiny 2')
+  })
+
+  it('gives two queued tasks their own versions through a keeper with the laptop off, and compares and repeats them', async () => {
+    using index = await new PackageIndex().start()
+    const { user, out } = await openProject(index.url, 1)
+    const submit = 'populi submit --keeper nas --gpus 1'
+    await user.does(`${submit} -- sh -c "$WAIT"`)
+    const first = await out(`${submit} --files -- tiny`)
+    const second = await out(`${PIP} tiny==2; ${submit} --files -- tiny`)
+    const nas = mesh.openShell({}, mesh.nas)
+    await nas.until(`populi explain ${second}`, 'waits')
+    await mesh.laptop.end('SIGTERM')
+    await user.does('touch $GATE')
+    expect(
+      await nas.out(`populi wait ${first} ${second} >&2; populi logs ${first}; populi logs ${second}`),
+    ).toBe('tiny 1\ntiny 2')
+
+    await mesh.laptop.up()
+    await untilConnected([mesh.laptop, mesh.nas, mesh.desk])
+    await user.does(`populi wait ${first} ${second}; ${PIP} tiny==3`)
+    expect(await user.out(`populi diff ${first} ${second}; populi diff ${second}`)).toBe(
+      '# package tiny: 1 -> 2\n# package tiny: 2 -> 3',
+    )
+    const repeat = (options: string) =>
+      user.out(`id=$(populi retry ${options} ${first}); populi wait $id >&2; populi logs $id`)
+    expect([await repeat('--same-code'), await repeat('')]).toEqual(['tiny 1', 'tiny 3'])
+  })
+
+  it('shows a build, holds no GPU during it, and keeps nothing of one that is cancelled', async () => {
+    using index = await new PackageIndex().start()
+    const { user, out } = await openProject(index.url, 1)
+    const [gate, before] = [Promise.withResolvers<void>(), index.requests]
+    index.gate = gate.promise
+    const id = await out('populi submit --keeper here --gpus 1 --files -- tiny')
+    await expect.poll(() => index.requests).toBeGreaterThan(before)
+    await user.until(`populi explain ${id}`, 'desk, which is fetching your Python environment')
+    expect(await user.out('populi run --gpus 1 -- echo free; populi files --on desk')).toMatch(
+      /^free.*an unfinished environment/s,
+    )
+    await user.does(`populi cancel ${id}`)
+    await user.until('populi files --on desk | grep -c unfinished', '0')
+    gate.resolve()
+    expect(await out('$RUN --gpus 1 -- tiny')).toBe('tiny 1')
+  })
+
+  it('sends the password of an index only when it is named, and writes it nowhere', async () => {
+    const password = randomBytes(12).toString('hex')
+    using index = await new PackageIndex(`ann:${password}`).start()
+    const { user, type, out } = await openProject(index.url.replace('//', `//ann:${password}@`), 1)
+    const refused = await type(`$RUN -- ${SHOW}`)
+    expect(refused.err).toMatch(/could not build your Python environment: .*authentication.*lacks tiny/)
+    expect(await out(`$RUN --env PIP_INDEX_URL -- ${SHOW}`)).toBe('tiny 1')
+    const folders = [mesh.laptop, mesh.desk].map(({ dataDir }) => `${dataDir} ${dataDir}.log`).join(' ')
+    expect((await user.type(`grep -rlaF ${password} ${folders}`)).out + refused.err).not.toMatch(
+      new RegExp(`^/|${password}`),
+    )
+  })
+
+  it('runs a command as before if the index is out of reach, and says what differs', async () => {
+    const index = await new PackageIndex().start()
+    const { type } = await openProject(index.url, 1)
+    index[Symbol.dispose]()
+    const { out, err } = await type(`$RUN -- python3 -c 'print(1)'`)
+    expect([out, err]).toEqual([
+      '1',
+      expect.stringMatching(/Connection refused.*runs without it, and lacks tiny/),
+    ])
+    expect(await type('$RUN -- tiny')).toMatchObject({
+      code: 127,
+      err: expect.stringContaining('Connection refused'),
+    })
+  })
+
+  it('says so if a framework cannot be given its CUDA libraries', async () => {
+    using index = await new PackageIndex().start()
+    const { does } = await openProject(index.url, 1)
+    const { out, err } = await does(`${PIP} jax==1; $RUN --gpus 1 -- jax`)
+    expect([out, err]).toEqual([
+      'jax 1',
+      expect.stringMatching(/jax cannot use the GPU of this task: .*cuda12/),
+    ])
+  })
+
+  it('installs a package that came from no index from its files, and never asks an index for its name', async () => {
+    using index = await new PackageIndex().start()
+    const { user, does } = await openProject(index.url, 1)
+    const place = (path: string, name: string, bytes: number) =>
+      writeFileSync(
+        join(user.folder, path, `${name}-1-py3-none-any.whl`),
+        buildWheel('1', name, randomBytes(bytes)),
+      )
+    place('..', 'small', 10)
+    place('..', 'far', 400_000)
+    place('.', 'near', 400_000)
+    await user.does(`${PIP} ../*.whl *.whl; rm ../small*`)
+    const { out, err } = await does(`$RUN -- sh -c 'small; near; tiny'`)
+    expect(out).toBe('small 1\nnear 1\ntiny 1')
+    expect(err).toMatch(/lacks far \(.*is outside the uploaded folder/)
+  })
+
+  it('gives a pool without a folder the packages of its Python, and a login shell those of its task', async () => {
+    using index = await new PackageIndex().start()
+    const { user, out } = await openProject(index.url, 7)
+    await user.does(`${PIP} --no-deps ${await writeWheel(join(user.folder, '..'))}`)
+    // cloudpickle is only needed here.
+    await user.does(
+      `mkdir ../lib; cp -r $(${PYTHON} -c 'import cloudpickle as c; print(c.__path__[0])') ../lib`,
+    )
+    const pool = `import populi, tiny; populi.Executor(1, on="desk").submit(tiny.main).result()`
+    expect(await out(`PYTHONPATH=../lib python -c '${pool}'`)).toBe('tiny 7')
+
+    const id = await out(`populi submit --on desk --keeper here --files -- sh -c "tiny; $WAIT"`)
+    await user.until(`populi logs ${id}`, 'tiny 7')
+    expect(await user.out(`populi ssh ${id} tiny; echo tiny | populi ssh ${id}; touch $GATE`)).toMatch(
+      /^tiny 7\n.*tiny 7$/s,
+    )
+  })
+
+  it('lists environments, and deletes those that no task uses', async () => {
+    using index = await new PackageIndex().start()
+    const { user, out } = await openProject(index.url, 4)
+    const id = await out(`populi submit --on desk --keeper here --files -- sh -c "tiny; $WAIT; tiny"`)
+    await user.until(`populi logs ${id}`, 'tiny 4')
+    const listed = await user.out('populi files --on desk --delete')
+    expect(listed.match(/^environment.*/gm)).toEqual([expect.stringMatching(/project\/\.venv .* in use/)])
+    expect(await user.out(`touch $GATE; populi wait ${id} >&2; populi logs ${id}`)).toBe('tiny 4\ntiny 4')
+    expect(await user.out('populi files --on desk --delete')).not.toMatch(/environment|downloads/)
+  })
+
+  it("builds a guest's packages in its sandbox, where its tasks can only read them", NIGHTLY, async () => {
+    using index = await new PackageIndex().start()
+    const friend = new DemoNode(join(mesh.folder, 'ann'), 'friend')
+    const { invite } = await mesh.nas.json(z.looseObject({ invite: z.string() }), [
+      'invite',
+      '--role',
+      'submitter',
+    ])
+    await friend.cli(['join', '-', '--node-id', 'friend'], invite)
+    await friend.up()
+    try {
+      await expect
+        .poll(async () => (await mesh.desk.call(['guests', 'share', 'friend', '--host-network'])).code)
+        .toBe(0)
+      const [guest, owner] = [await openProject(index.url, 5, friend), await openProject(index.url, 5)]
+      await guest.user.until('$RUN -- echo ready', 'ready')
+      const where = `python3 -c 'import os, tiny; print(os.access(tiny.__file__, os.W_OK), tiny.__file__)'`
+      expect(await guest.out(`$RUN -- ${where}`)).toMatch(/^False .*environments\/12D3/)
+      expect(await owner.out(`$RUN -- ${where}`)).toMatch(/^True .*environments\/own/)
+
+      // A `.pth` file runs with each start of Python, so also during the build. It records there who has run it.
+      index.pth = `import os, sys; os.access(sys.prefix + '/../../lists', os.R_OK) and open(sys.prefix + '/built-by', 'w').write(os.environ['HOME'])`
+      expect(await guest.out(`${PIP} tiny==6; $RUN -- sh -c 'tiny; cat .venv/built-by'`)).toBe(
+        'tiny 6\n/home/populi-guest',
+      )
+    } finally {
+      await friend.end('SIGTERM')
+    }
+  })
+})

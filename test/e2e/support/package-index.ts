@@ -1,0 +1,60 @@
+/** A package index on loopback (PEP 503) with versions 1 to 9 of `tiny` and of a made-up `jax`. Their programs print their versions. */
+import { once } from 'node:events'
+import { createServer, type Server } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { zipSync } from 'fflate'
+
+export function buildWheel(version: string, name = 'tiny', bytes = Buffer.alloc(0), pth = ''): Uint8Array {
+  const info = `${name}-${version}.dist-info`
+  const files = {
+    [`${name}/__init__.py`]: `def main():\n    print("${name} ${version}")\n`,
+    [`${name}/data`]: bytes,
+    [`${name}.pth`]: pth,
+    [`${info}/METADATA`]: `Metadata-Version: 2.1\nName: ${name}\nVersion: ${version}\n`,
+    [`${info}/WHEEL`]: 'Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n',
+    [`${info}/entry_points.txt`]: `[console_scripts]\n${name} = ${name}:main\n`,
+  }
+  const record = [...Object.keys(files), `${info}/RECORD`].map((path) => `${path},,\n`).join('')
+  const all = Object.entries({ ...files, [`${info}/RECORD`]: record })
+  return zipSync(Object.fromEntries(all.map(([path, content]) => [path, Buffer.from(content)])))
+}
+
+export class PackageIndex {
+  /** Every answer waits for this. */
+  gate: Promise<unknown> = Promise.resolve()
+  requests = 0
+  /** The `.pth` file of each wheel. */
+  pth = ''
+  private readonly server: Server
+
+  /** @param login such as `ann:secret`. */
+  constructor(login?: string) {
+    this.server = createServer(({ url = '', headers }, response) => {
+      this.requests += 1
+      void this.gate.then(() => {
+        const [, name, version] = /\/(tiny|jax)(?:\/$|-(\d)-)/.exec(url) ?? []
+        const links = [...'123456789']
+          .map((one) => `${name}-${one}-py3-none-any.whl`)
+          .map((file) => `<a href="/${file}">${file}</a>`)
+        if (login && headers.authorization !== `Basic ${btoa(login)}`) response.writeHead(401).end()
+        else if (version) response.end(buildWheel(version, name, undefined, this.pth))
+        else if (name) response.writeHead(200, { 'content-type': 'text/html' }).end(links.join('\n'))
+        else response.writeHead(404).end()
+      })
+    })
+  }
+
+  get url(): string {
+    return `http://127.0.0.1:${(this.server.address() as AddressInfo).port}/simple`
+  }
+
+  async start(): Promise<this> {
+    await once(this.server.listen(0, '127.0.0.1'), 'listening')
+    return this
+  }
+
+  [Symbol.dispose](): void {
+    this.server.close()
+    this.server.closeAllConnections()
+  }
+}

@@ -1,0 +1,187 @@
+/** Which environment a command gets, and what is recorded of it. */
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { afterEach, beforeEach, expect, test } from 'vitest'
+import { findMissingInputHint } from '../../../src/cli/missing-input-hints.ts'
+import { findEnvironment } from '../../../src/features/environments/cli/find-environment.ts'
+import { installedSchema, localPackagesSchema } from '../../../src/features/environments/core/installed.ts'
+import { EnvironmentRecorder } from '../../../src/features/environments/node/home/recorder.ts'
+import { pack, unpack } from '../../../src/features/environments/node/packing.ts'
+
+const SITE = 'lib/python3.12/site-packages'
+let root: string
+
+function write(files: Record<string, string>) {
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(root, path)), { recursive: true })
+    writeFileSync(join(root, path), text)
+  }
+}
+
+beforeEach(() => {
+  root = realpathSync(mkdtempSync(join(tmpdir(), 'populi-environments-')))
+  write({
+    'p/.venv/pyvenv.cfg': 'version = 3.12.1\n',
+    'p/.venv/bin/python': '',
+    'p/.venv/bin/pytest': '',
+    [`p/.venv/${SITE}/numpy-2.1.0.dist-info/METADATA`]: '',
+    'base/conda-meta/history': '',
+    'base/bin/python': '',
+    'p/go.sh': '# no python here\n./inner.sh\n',
+    'p/inner.sh': 'pytest -q\r\n',
+    'p/plain.sh': '#!/bin/sh\n# python\nls\n',
+    'p/Makefile': 'all:\n\t@$(PY) a.py\nPY ?= python\n',
+    'p/train.py': '#!/usr/bin/env python\n',
+  })
+})
+afterEach(() => rmSync(root, { recursive: true }))
+
+const buildRequest = (line: string, more = {}) => ({
+  argv: line.split(' '),
+  env: {},
+  cwd: undefined,
+  on: undefined,
+  timeoutMs: undefined,
+  folder: { path: join(root, 'p'), also: [], deletes: false },
+  ...more,
+})
+const find = (line: string, env: Record<string, string> = {}, more = {}) =>
+  findEnvironment({ cwd: join(root, 'p'), env: { HOME: root, ...env } }, buildRequest(line, more), undefined)
+const activated = () => ({ VIRTUAL_ENV: join(root, 'p/.venv'), PATH: join(root, 'p/.venv/bin') })
+
+test.each([
+  ['python a.py', true],
+  ['pytest', true],
+  ['sh -c cd&&python', true],
+  ['bash go.sh', true],
+  ['./train.py', true],
+  ['make all', true],
+  ['./plain.sh', false],
+  ['nvidia-smi', false],
+  ['python -m pip install six', false],
+  ['python -m venv other', false],
+])('with an active environment, `%s` gets it: %s', async (line, isGiven) => {
+  expect((await find(line, activated()))?.inside).toBe(isGiven ? '.venv' : undefined)
+})
+
+test('a program in an environment needs no activation', async () => {
+  expect([await find('python a.py'), (await find('.venv/bin/python a.py'))?.inside]).toEqual([
+    undefined,
+    '.venv',
+  ])
+})
+
+test("conda's base counts only for a program of its own", async () => {
+  const env = { CONDA_PREFIX: join(root, 'base'), CONDA_DEFAULT_ENV: 'base', PATH: join(root, 'base/bin') }
+  expect([await find('make', env), (await find('python a.py', env))?.prefix]).toEqual([
+    undefined,
+    env.CONDA_PREFIX,
+  ])
+})
+
+test('nothing is built with an image, a given PATH, a setup or uv', async () => {
+  const folder = { ...buildRequest('').folder, setup: { run: 'uv sync', when: [] } }
+  const python = { version: '3.12', isPinned: false }
+  expect(await find('python', activated(), { demand: { resources: { image: 'x' } } })).toBeUndefined()
+  expect(await find('python', activated(), { env: { PATH: '/x' } })).toBeUndefined()
+  expect(await find('python', activated(), { folder })).toEqual({ inside: '.venv', tools: ['uv'], python })
+  expect(await find('uv run python', activated())).toEqual({ tools: ['uv'], python })
+})
+
+test('indexes keep their order, and lose their passwords', async () => {
+  write({
+    '.config/pip/pip.conf':
+      '[global]\r\nindex-url = https://ann:p@ss@c/simple\r\nextra-index-url =\r\n  https://d\r\n  https://e # x\r\n',
+    'p/requirements.txt':
+      '\uFEFF-f https://f/x.html\n--extra-index-url=https://token@g\n# -i https://no\nflask\n',
+    'p/pyproject.toml': '[[tool.uv.index]]\nname = "b"\nurl = "https://b"\n',
+  })
+  const { indexes = [] } = (await find('python', { ...activated(), UV_INDEX: 'a=https://u:s@a' })) ?? {}
+  expect(indexes.filter(({ url }) => /\/\/\w(\/|$)/.test(url))).toEqual([
+    { kind: 'extra', name: 'a', url: 'https://a' },
+    { kind: 'extra', name: 'b', url: 'https://b' },
+    { kind: 'links', url: 'https://f/x.html' },
+    { kind: 'extra', url: 'https://g' },
+    { kind: 'default', url: 'https://c/simple' },
+    { kind: 'extra', url: 'https://d' },
+    { kind: 'extra', url: 'https://e' },
+  ])
+})
+
+async function record(prefix: string, recorder = new EnvironmentRecorder(() => Number.MAX_SAFE_INTEGER)) {
+  const { packages = '', local } = await recorder.record({ prefix: join(root, prefix) }, join(root, 'p'))
+  return { ...unpack(installedSchema, packages), local: local && unpack(localPackagesSchema, local) }
+}
+
+test('a package of git keeps its commit and loses its token, and a loose path leads into the copy', async () => {
+  const origin = {
+    url: 'https://token@host/x.git',
+    vcs_info: { vcs: 'git', commit_id: 'abc' },
+    subdirectory: 'py',
+  }
+  write({
+    [`p/.venv/${SITE}/My_Lib-1.0+g1.dist-info/direct_url.json`]: JSON.stringify(origin),
+    [`p/.venv/${SITE}/easy-install.pth`]: `${root}/p\n`,
+  })
+  expect(await record('p/.venv')).toMatchObject({
+    python: '3.12',
+    packages: [
+      { name: 'my-lib', url: 'git+https://host/x.git@abc#subdirectory=py' },
+      { name: 'numpy', version: '2.1.0' },
+    ],
+    local: { files: [['site/populi-path-0.pth', '@populi-folder@']] },
+  })
+})
+
+test("conda's own Python packages are not taken from PyPI", async () => {
+  const meta = (name: string, more: object) =>
+    JSON.stringify({
+      name,
+      version: '1',
+      build: 'b',
+      md5: 'm',
+      url: `https://c/t/secret/ch/linux-64/${name}.conda`,
+      ...more,
+    })
+  write({
+    'base/lib/python3.12/os.py': '',
+    'base/conda-meta/a.json': meta('a', { depends: ['z >=1'], files: [`${SITE}/a-1.dist-info/RECORD`] }),
+    'base/conda-meta/z.json': meta('z', {}),
+    [`base/${SITE}/a-1.dist-info/direct_url.json`]: '{"url": "file:///croot/a"}',
+    [`base/${SITE}/b-2.dist-info/METADATA`]: '',
+  })
+  expect(await record('base')).toMatchObject({
+    conda: [{ url: 'https://c/ch/linux-64/a.conda#m', role: 'root' }, { name: 'z' }],
+    packages: [{ name: 'b' }],
+    local: undefined,
+  })
+})
+
+test('a folder that is no environment is refused', async () => {
+  await expect(record('p')).rejects.toMatchObject({ code: 'environment.unreadable' })
+})
+
+test("a worker refuses a record that would add an option or a line to an installer's input, or leave the layer", () => {
+  for (const one of [{ name: '-e' }, { version: '1\n--index-url x' }, { url: 'file:///etc' }]) {
+    const packages = [{ name: 'a', version: '1', ...one }]
+    expect(() => unpack(installedSchema, pack({ python: '3.12', platform: '', packages }))).toThrow(
+      'malformed',
+    )
+  }
+  for (const path of ['site/../../x', '/etc/x', 'bin'])
+    expect(() => unpack(localPackagesSchema, pack({ files: [[path, '']], sources: [], absent: [] }))).toThrow(
+      'malformed',
+    )
+})
+
+test('a failure for the lack of node_modules gives the line of a setup', () => {
+  write({ 'p/package-lock.json': '' })
+  const hint = findMissingInputHint(
+    { cwd: root, env: {} },
+    buildRequest('node a'),
+    "Error: Cannot find module 'zod'",
+    [],
+  )
+  expect(hint).toContain('`setup = "npm ci"` in populi.project.toml')
+})
