@@ -68,7 +68,7 @@ describe.skipIf(compiler === undefined)('1 node with a fake NVIDIA driver', () =
 
   test('`gpu.indices` gives a command indices in the order of the bus', async () => {
     const { desk } = await startWithDriver({ 'gpu.indices': true })
-    const argv = ['sh', '-c', '[ "$CUDA_VISIBLE_DEVICES $CUDA_DEVICE_ORDER" = "0 PCI_BUS_ID" ]']
+    const argv = ['sh', '-c', '[ "$CUDA_VISIBLE_DEVICES $CUDA_DEVICE_ORDER" = "1 PCI_BUS_ID" ]']
     const { taskId } = await desk.client.submit({ ...ENDLESS, ...ONE_GPU, argv })
     await expect.poll(() => desk.client.task(taskId)).toMatchObject({ exitCode: 0 })
   })
