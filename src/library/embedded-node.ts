@@ -311,7 +311,7 @@ class RunningEmbeddedNode implements EmbeddedNode {
       deadlineUnixMs:
         call.deadline === undefined
           ? undefined
-          : unixMs(parseValueOrThrow(absoluteTimeKind, 'deadline', call.deadline)),
+          : unixMs(parseValueOrThrow(absoluteTimeKind(), 'deadline', call.deadline)),
     }
   }
 }

@@ -35,11 +35,12 @@ export function timeKind(bounds: TimeBounds): ValueKind<number> {
   })
 }
 
-/** Parses an absolute time: a date with an optional time of day, or milliseconds since 1970. */
-export const absoluteTimeKind: ValueKind<number> = eitherKind(
-  integerKind(0, LIMITS.orderTimeUnixMsMax, 'milliseconds since 1970'),
-  timeKind({}),
-)
+/**
+ * Parses an absolute time: a date with an optional time of day, or milliseconds since 1970.
+ * As a constant, it would put all limits into the first script of the dashboard.
+ */
+export const absoluteTimeKind = (): ValueKind<number> =>
+  eitherKind(integerKind(0, LIMITS.orderTimeUnixMsMax, 'milliseconds since 1970'), timeKind({}))
 
 /** Prints a time in the zone of this machine, such as `2026-11-22 09:00 +01:00` or `2026-11-22 08:00 UTC`. `timeKind` can read the result. */
 export function formatLocalTime(unixMs: number): string {

@@ -186,7 +186,7 @@ export const FACADE_SETTINGS = {
     key: 'facade.bootstrapExpiresUnixMs',
     env: ['POPULI_FACADE_BOOTSTRAP_EXPIRES_UNIX_MS', 'VOX_MESH_BOOTSTRAP_EXPIRES_UNIX_MS'],
     flag: 'facade-bootstrap-expires-unix-ms',
-    kind: absoluteTimeKind,
+    kind: absoluteTimeKind(),
     default: undefined,
     defaultText: 'never',
     doc: 'Time at which `VOX_MESH_BOOTSTRAP_TOKEN` expires. A time in the past disables the token.',
