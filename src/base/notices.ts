@@ -14,16 +14,14 @@ export const NOTICES = {
     'files.download_failed': 'the results still wait on {node}: {error}',
     'files.conflict': '{path} {cause}, so the result was saved as {as}',
     'files.collision':
-      'several commands have written {paths} in copies of their own, so the other versions were saved as {as}; with `--shared-folder`, the members of an array on one machine use one copy, and `--after` lets one task wait for another',
-    'files.refused':
-      'not downloaded, because no other machine may write into a repository or a data directory: {paths}',
+      'several commands have written {paths} in copies of their own, so {outcome}; with `--shared-folder`, the members of an array on one machine use one copy, and `--after` lets one task wait for another',
+    'files.refused': 'not downloaded, because {cause}: {paths}',
     'files.not_downloaded': '{path} stays on {node}: {cause}',
     'files.results_missing': '{reader} lacks {files}; {advice}',
     'files.input_collision':
       'commands that ran at the same time have written the same file, and this one gets only the version of the one that ended last: {paths}',
     'files.commits': 'the command has made commits or refs; `{command}` imports them',
-    'files.other_folder':
-      'the command names {path}, which on {node} is another folder than its copy; with `--same-path` it is the copy',
+    'files.other_folder': '{subject} names {place}; with `--same-path` {effect}',
     'task.dependency_failed':
       'task {task} {ended}, so this one is cancelled without running; `--after {task}:any` would run it all the same',
     'task.earlier_failures':
@@ -54,8 +52,8 @@ export const NOTICES = {
     'files.recreated':
       'the command changed files that were deleted or moved here meanwhile, so they are back: {paths}',
     'files.set_aside':
-      'the task was restarted, and these results replace files that you had fetched from another attempt; those are saved as {paths}',
-    'files.displaced': 'results have taken the names of files that were not uploaded; those are now {paths}',
+      'the task was restarted, and these results replace files that you had fetched from another attempt; {where}',
+    'files.displaced': '{cause}; {where}',
     'files.stale':
       'a program has the old version of {paths} open or mounted, and sees the new one only if it opens that again',
     'files.deleted':

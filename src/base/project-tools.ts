@@ -23,7 +23,7 @@ export const PROJECT_TOOLS = {
   envFiles: /(^|\/)\.env(\.[^/]+)?(?<!\.(example|sample|template|dist|defaults))$/,
   /** DVC's locks, and the refs that it uses while an experiment runs. */
   scratchFolder: '.dvc/tmp',
-  scratchRefs: ' refs/exps/exec/',
+  scratchRefs: 'refs/exps/exec/',
   trackerDatabase: 'mlflow.db',
   /** How Optuna and MLflow are given a database. Two copies of one cannot be merged. */
   databaseUrl: /\bsqlite:\/\/\/(\w[\w./-]*)/g,
@@ -47,8 +47,16 @@ export const PROJECT_TOOLS = {
   ],
   /** These need setuid, which has no effect in a user namespace. */
   setuidPrograms: /(?<![\w.-])(sudo|su|doas|podman|snap)(?![\w./-])/,
-  /** ssh refuses these files if they belong to neither root nor the user, and in a user namespace root's files belong to nobody. */
-  sshIncludes: '/etc/ssh/ssh_config.d',
+  /** Every snap needs setuid too. */
+  snapFolder: '/snap/bin',
+  /** The scripts that a program runs without being told their names. */
+  scriptsOfRunners: new Map([
+    ['make', ['Makefile', 'makefile', 'GNUmakefile']],
+    ['just', ['justfile']],
+    ['npm', ['package.json']],
+  ]),
+  /** ssh refuses an included file that belongs to neither root nor the user, and in a user namespace root's files belong to nobody. */
+  sshConfig: '/etc/ssh/ssh_config',
 } as const
 
 const APPARMOR_COMMAND = `echo 'abi <abi/4.0>, profile bwrap /usr/bin/bwrap flags=(unconfined) { userns, }' | sudo tee /etc/apparmor.d/bwrap && sudo apparmor_parser -r /etc/apparmor.d/bwrap`

@@ -163,6 +163,10 @@ export const REASONS = {
     'the node runs an older version of populi, which takes no part in tasks on several machines',
     'update populi on that node',
   ),
+  mount_missing: reason(
+    'the node has no way to mount the folder of the task at its own path',
+    '`populi doctor NODE` shows the cause and how to fix it',
+  ),
   room_missing: reason(
     'the node has too little free space for the files of the task',
     '`populi files --on NODE` shows what the node keeps, and how much free space it has',

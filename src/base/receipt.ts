@@ -28,6 +28,12 @@ const OUTCOMES = {
   setAside: optional(paths),
   /** Where files that were not uploaded were saved before these results took their names. */
   displaced: optional(paths),
+  /** Where the other version was saved of each file that a concurrent command has written too. */
+  collided: optional(paths),
+  /** Where the results of earlier commands were saved that this one has deleted. */
+  outdated: optional(paths),
+  /** Links that were not made, because the disk has none. */
+  unlinked: optional(paths),
   /** Replaced files and renamed folders that a local program had open, so that it still has the old ones. */
   stale: optional(paths),
   /** Results that were not written, because their paths are inside a repository or a data directory. */
@@ -38,6 +44,10 @@ const OUTCOMES = {
   stayed: paths.default([]),
 }
 export type Outcome = keyof typeof OUTCOMES
+
+/** Whether an outcome lists where files were saved: relative to the folder, or as an absolute path outside of it. */
+export const isSavedOutcome = (outcome: string): boolean =>
+  ['setAside', 'displaced', 'collided', 'outdated'].includes(outcome)
 
 /** A result that was saved as `as`, because it could not have the name `path`. */
 const conflictSchema = z.object({

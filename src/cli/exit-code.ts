@@ -43,6 +43,7 @@ export function exitCodeOfTask(task: End): number {
   // Like a shell: 127 for a program that does not exist, and 126 for one that cannot be started.
   if (reason === 'cannot_start' && errorCode !== undefined && isErrorCode(errorCode))
     return new CodedError(errorCode).exitCode
+  if (reason === 'mount_missing') return new CodedError('files.no_same_path').exitCode
   if (reason === 'timed_out') return EXIT_TIMED_OUT
   if (signal !== undefined) return exitCodeOfSignal(signal)
   if (exitCode !== undefined && exitCode !== 0) return exitCode

@@ -1,6 +1,7 @@
 /** Computes the folder of a request from `--files` and the related options. */
-import { relative, sep } from 'node:path'
-import { CodedError, invalidInput } from '../base/index.ts'
+import { realpathSync } from 'node:fs'
+import { relative, resolve, sep } from 'node:path'
+import { CodedError, invalidInput, tryOrUndefined } from '../base/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
 import { absolutePath, type CliIo } from './io.ts'
 import { resolveHomeFolder } from './project/find-project.ts'
@@ -55,11 +56,13 @@ export function buildFolderRequest(
   if (pattern !== undefined)
     throw invalidInput('--keep', pattern, 'a path without `*` and `?`; repeat the option for several')
   const start = relative(path, here)
+  const alias = resolve(io.cwd, io.env['PWD'] ?? '', relative(here, path))
   const all = (field: string, paths: readonly string[]): string[] =>
     paths.map((one) => relativeToFolder(io, path, field, one))
   return {
     folder: {
       path,
+      ...(alias !== path && tryOrUndefined(() => realpathSync(alias)) === path && { alias }),
       also: all(
         '--with',
         also.filter((one) => !unmade.includes(one)),

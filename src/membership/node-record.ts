@@ -244,6 +244,8 @@ export const nodeRecordSchema = z
         trusted: z.array(z.string().max(LIMITS.idBytesMax)).max(LIMITS.rosterMax).readonly(),
       })
       .nullish(),
+    /** Present if the node cannot mount a folder at another path: the cause and the cure. */
+    no_mount: z.string().max(LIMITS.mountBlockerCharsMax).nullish(),
     /** The cores and memory that the node offers to tasks. */
     capacity: z.looseObject(amount).nullish(),
     /**

@@ -11,9 +11,9 @@ export {
 } from './capacity.ts'
 export { keepDiskReserve, readFreeBytes, releaseDiskReserveIfFull } from './disk-reserve.ts'
 export { makeFolder, makeFolderSync, replaceFileSync, syncPath, syncPathSync, syncTree } from './durable.ts'
-export { ignoresModes, isOpenByConsent } from './file-modes.ts'
+export { ignoresModes, isOpenByConsent, UNSUPPORTED_CODES } from './file-modes.ts'
 export { CONTAINER_CHANGES_SCRIPT } from './linux/container-changes.ts'
-export { KERNEL_FOLDERS } from './linux/kernel-files.ts'
+export { KERNEL_FOLDERS, readUserNamespaceSettings } from './linux/kernel-files.ts'
 export { listBoundPaths } from './linux/mounts.ts'
 export {
   isFolderMountedInProcess,

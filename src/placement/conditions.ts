@@ -71,6 +71,7 @@ function taskConditions(task: PlacementTask, candidate: Candidate): Partial<Reco
     ...(task.group && { work_type_out_of_scope: `${node} must be in the same local network` }),
     function_not_registered: `a program on ${node} must register the function \`${task.function}\``,
     room_missing: `the task brings ${formatSize(task.filesBytes)} of files, but ${node} has room for ${formatSize(candidate.filesFreeBytes ?? 0)}`,
+    mount_missing: `the task has \`--same-path\`, but ${node} cannot mount its folder: ${candidate.noMount}`,
     option_unmet: `${node}: ${task.rejected?.get(candidate.peer)}`,
     label_missing: `${node} needs the ${missing.length === 1 ? 'label' : 'labels'} ${missing.join(', ')}`,
     path_missing: `${node} needs ${unnamed.join(', ')} in \`[paths]\` of its populi.toml`,

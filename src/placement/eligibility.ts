@@ -1,4 +1,10 @@
-import { acceptsGpuKind, findLimitBlockers, hasResourceLimits, type Reason } from '../base/index.ts'
+import {
+  acceptsGpuKind,
+  findLimitBlockers,
+  hasResourceLimits,
+  needsMount,
+  type Reason,
+} from '../base/index.ts'
 import { findCapacityShortage, isAtTaskLimit, listGpusFor } from './capacity.ts'
 import { filterAcceptedGpus, findGpuBlockers } from './devices.ts'
 import { findMissingLabels } from './labels.ts'
@@ -48,6 +54,7 @@ export function findPlacementBlockers(
   }
   if (task.rejected?.has(candidate.peer)) found.push('option_unmet')
   if (task.filesBytes > (candidate.filesFreeBytes ?? task.filesBytes)) found.push('room_missing')
+  if (needsMount(task.resources) && candidate.noMount !== undefined) found.push('mount_missing')
   if (candidate.machine === undefined) found.push('worker_unknown')
   else objectToMachine(found, task, candidate, candidate.machine)
   return found

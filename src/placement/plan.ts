@@ -150,6 +150,8 @@ export interface Candidate {
   readonly runsNoCommands?: boolean
   /** Set if the submitter's tasks need a sandbox on this candidate and none is available. The value is the reason. */
   readonly noSandbox?: Reason | undefined
+  /** Why the candidate cannot mount a folder at another path, and the cure. */
+  readonly noMount?: string | undefined
   /** Whether the node accepts tasks from other nodes, according to its record. */
   readonly remoteExecute: boolean
   /** Remote work is switched off on the node, which `populi lend` does not change. */

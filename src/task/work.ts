@@ -25,6 +25,8 @@ const filesSchema = z.object({
   name: z.string().min(1).max(LIMITS.fileNameBytesMax),
   /** The folder's path on the machine where the task was submitted. Absent with `--no-same-path`, and before version 0.5. */
   origin: z.string().min(1).max(LIMITS.copyPathCharsMax).optional(),
+  /** Another spelling of `origin`, through a link. Absent before version 0.6. */
+  alias: z.string().min(1).max(LIMITS.copyPathCharsMax).optional(),
   /** The total size of the folder's files, so that placement can choose a node with enough free space. */
   bytes: z.number().int().nonnegative().optional(),
   /** The command's working directory, relative to the folder. Defaults to the folder itself. */

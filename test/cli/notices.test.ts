@@ -7,6 +7,7 @@ import { temporaryFolder } from '../node/control/harness.ts'
 import { cli } from './support.ts'
 
 const HOME = { state: 'home', files: 1, bytes: 5, names: ['a'], beside: [], stayed: [] }
+const SAVED = '/home/anna/.local/share/populi/files/displaced/81'
 const ended = (home: object, folder: object = {}, more: object = {}) =>
   ({
     ...DONE,
@@ -45,8 +46,17 @@ it.each([
   ['files.folder_replaced', ended({ isFolderReplaced: true }), 'in the new one'],
   ['files.deduplicated', ended({ deduplicated: ['rows'] }), 'only once in rows'],
   ['files.recreated', ended({ recreated: ['a'] }), 'they are back: a'],
-  ['files.set_aside', ended({ setAside: ['old/a'] }), 'saved as old/a'],
+  ['files.set_aside', ended({ setAside: ['old/a'] }), 'are now old/a'],
   ['files.displaced', ended({ displaced: ['a.from-before-81'] }), 'are now a.from-before-81'],
+  ['files.displaced', ended({ displaced: [`${SAVED}/out/a`] }), 'brings them back, for 30 days: out/a'],
+  [
+    'files.collision',
+    ended({ collided: [`${SAVED}/a`] }),
+    'written a in copies of their own, so the last one counts',
+  ],
+  ['files.displaced', ended({ outdated: ['a.from-before-81'] }), 'deleted results of earlier ones'],
+  ['files.refused', ended({ unlinked: ['latest'] }), 'on another): latest'],
+  ['files.other_folder', ended({}, stays('names_copy')), 'b names the copy of this folder on attic'],
   ['files.stale', ended({ stale: ['a'] }), 'old version of a open'],
   ['files.deleted', ended({ removed: ['b'] }), 'has deleted b; `populi files 81 --to FOLDER`'],
   ['files.not_deleted', ended({ stayed: ['b'] }), 'deleted b, but without `--delete`'],

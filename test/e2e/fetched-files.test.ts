@@ -35,11 +35,10 @@ it.each([
   const { err } = await user.does(`populi wait ${id}`)
 
   expect(await user.out('cat notes* grown*')).toBe('second\n1\n2')
-  const saved =
-    (await user.out('find . -path "./fetched-*" -type f -printf "%P\\n" | sort')).match(/.+/g) ?? []
-  expect(saved.map((path) => path.split('/')[1])).toEqual(aside)
-  for (const path of saved) {
-    expect(await user.out(`cat ${path}`)).toBe('first')
+  await user.type(`mkdir ../aside; populi files ${id} --restore --to ../aside`)
+  expect((await user.out('ls ../aside')).match(/.+/g) ?? []).toEqual(aside)
+  for (const path of aside) {
+    expect(await user.out(`cat ../aside/${path}`)).toBe('first')
     expect(err).toContain(path)
   }
   if (aside.length > 0)

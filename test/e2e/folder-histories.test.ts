@@ -1,8 +1,10 @@
-/** Promise P12 against its oracle. `HISTORIES=500` draws more, and `FIRST_SEED` others. */
+/** Promise P12 against its oracle. `HISTORIES=500` draws more, `FIRST_SEED` others, and `DISK=exfat` puts the projects there. */
+import { join } from 'node:path'
 import { it, onTestFinished } from 'vitest'
 import { Random } from '../../src/base/index.ts'
 import { untilConnected } from './support/conditions.ts'
 import { FolderHistory } from './support/folder-history.ts'
+import { type DiskKind, ForeignDisk } from './support/foreign-disks.ts'
 import { TestMesh } from './support/mesh.ts'
 
 const HISTORIES = Number(process.env['HISTORIES'] ?? 8)
@@ -10,6 +12,7 @@ const FIRST_SEED = Number(process.env['FIRST_SEED'] ?? 1)
 /** The histories of a round have a folder each, and share the mesh with its sleeps and reboots. */
 const AT_ONCE = Math.min(HISTORIES, 20)
 const ROUNDS = Array.from({ length: Math.ceil(HISTORIES / AT_ONCE) }, (_, at) => FIRST_SEED + at * AT_ONCE)
+const DISK = process.env['DISK'] as DiskKind | undefined
 const MACHINES = ['nas', 'desk', 'laptop']
 
 it.each(ROUNDS)(
@@ -17,7 +20,12 @@ it.each(ROUNDS)(
   async (first) => {
     const mesh = await TestMesh.form(MACHINES, { POPULI_LEASE_TTL_MS: '120000' })
     onTestFinished(() => mesh.end())
-    const histories = Array.from({ length: AT_ONCE }, (_, at) => new FolderHistory(mesh, first + at))
+    const disk = DISK && new ForeignDisk(DISK, join(mesh.folder, 'disk'))
+    onTestFinished(() => disk?.unmount())
+    const histories = Array.from(
+      { length: AT_ONCE },
+      (_, at) => new FolderHistory(mesh, first + at, disk?.path),
+    )
     const each = (step: (history: FolderHistory, seed: number) => Promise<void>) =>
       Promise.all(
         histories.map((history, at) =>
@@ -50,6 +58,8 @@ it.each(ROUNDS)(
     await each((history) => history.work(4))
     while (faults.length > 0) {
       await faults.splice(random.integer(0, faults.length - 1), 1)[0]?.()
+      disk?.unmount()
+      disk?.mount()
       await each(async (history, seed) => {
         await history.work(3)
         // Each history has two of the episodes, and the default seeds have all.

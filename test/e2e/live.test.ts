@@ -45,7 +45,7 @@ describe.each(['here', 'nas'])('3 real nodes, with the keeper %s', (keeper) => {
     await user.does(`${step(3, 'echo 4 >>logs/a/events; rm logs/t2')}; populi wait ${id}`)
     expect(
       await user.out('{ stat -c %i logs/a/events; cat logs/a/events logs/notes*; ls . logs; } | xargs'),
-    ).toBe(`${inode} 1 2 3 4 theirs mine .: log.csv logs other logs: a notes notes.from-before-${id} status`)
+    ).toBe(`${inode} 1 2 3 4 theirs .: log.csv logs other logs: a notes status`)
   })
 })
 
@@ -70,11 +70,44 @@ describe('3 real nodes', () => {
       'git log --format=%s --branches="task-*"',
       'second\nfirst',
     ],
+    [
+      'an amended commit',
+      'git commit -q --amend -m better',
+      'git log --format=%s; git log --format=%s --branches="task-*-main"',
+      'first\nbetter',
+    ],
+    [
+      'a repository that git on the worker cannot read',
+      'git commit -qm second --allow-empty; echo broken >.git/objects/info/alternates; chmod -R u+w .git/objects; echo 1111111111111111111111111111111111111111 >.git/refs/tags/broken',
+      'git log --format=%s --branches="task-*"',
+      'second\nfirst',
+    ],
   ])('J5: %s is imported by the printed command', async (_, script, ask, answer) => {
     const user = openShell()
     await importCommits(user, (await user.does(`${INIT}; ${WITH_GIT} '${script}'`)).err)
     expect(await user.out(`git fsck; ${ask}`)).toBe(answer)
     expect((await user.does(`${WITH_GIT} 'git log'`)).err).not.toContain('git fetch')
+  })
+
+  it('F10: the first commit of a repository arrives, with its files of Git LFS', async () => {
+    const user = openShell()
+    const init =
+      'git init -q -b main; git config user.name a; git config user.email a@a; git lfs install --local; git lfs track "*.bin"'
+    const commit = 'for n in 1 2; do echo $n >a.bin; git add -A; git commit -qm $n; done'
+    await importCommits(user, (await user.does(`${init}; ${WITH_GIT} '${commit}'`)).err)
+    expect(await user.out('git checkout -q HEAD~; cat a.bin')).toBe('1')
+  })
+
+  it('F10: a clone that borrows its objects has them there', async () => {
+    const user = openShell()
+    await user.does(`mkdir source; (cd source; ${INIT}); git clone -q --shared source clone`)
+    const script = 'test ! -e .git/objects/info/alternates; git fsck; git log --format=%s'
+    expect(await user.out(`cd clone; ${WITH_GIT} '${script}'`)).toBe('first')
+  })
+
+  it('F16: with core.ignoreCase, an ignore rule matches as in git', async () => {
+    const script = `${INIT}; git config core.ignoreCase true; echo '*.jpg' >.gitignore; touch IMG.JPG b; R ls`
+    expect(await openShell().out(script)).toBe('b')
   })
 
   it('J6: git answers as at home in a worktree, in its submodule, and from that submodule', async () => {

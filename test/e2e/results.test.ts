@@ -88,12 +88,14 @@ describe('2 nodes: nothing is lost', () => {
     expect(await user.out(`id=$(populi retry ${id}); populi wait -q $id; populi logs $id`)).toBe('2')
   })
 
-  it('R5: a result takes the name of an ignored file, which stays beside it', async () => {
+  it('R5: a result takes the name of an ignored file, which can be restored', async () => {
     const { out, err } = await user.does(
-      `echo score.txt >.gitignore; printf 0.95 >score.txt; R sh -c 'printf 0.9 >score.txt'; cat score.txt; echo; cat score.from-before-*`,
+      `echo score.txt >.gitignore; printf 0.95 >score.txt; R sh -c 'printf 0.9 >score.txt'; ls; cat score.txt; echo
+      populi files last --restore >&2; cat score.txt`,
     )
-    expect(out).toBe('0.9\n0.95')
-    expect(err).toMatch(/were not uploaded; those are now score\.from-before-\d+\.txt$/m)
+    expect(out).toMatch(/^score\.txt\n0\.9\n0\.95$/m)
+    expect(out).not.toContain('.from-')
+    expect(err).toMatch(/--restore` brings them back, for 30 days: score\.txt$/m)
   })
 
   it('R6: what a command saves after Ctrl-C comes home', async () => {

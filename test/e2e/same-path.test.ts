@@ -1,5 +1,5 @@
 /** `--same-path`, with a worker that is a plain account. `test/projects` has real tools. */
-import { rmSync, writeFileSync } from 'node:fs'
+import { rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { canRunLaptopAndDesk, LaptopAndDesk } from './support/laptop-and-desk.ts'
 
@@ -74,10 +74,38 @@ describe.runIf(canRunLaptopAndDesk()).each(['allowed', 'forbidden'] as const)(
       ).toBe('0\n0')
     })
 
+    it('F4: a path that only a result names gets a mount if there is one, and costs no wait and no sudo', async () => {
+      const sudoers = `/etc/sudoers.d/${mesh.account.name}`
+      writeFileSync(sudoers, `${mesh.account.name} ALL=NOPASSWD: /usr/bin/id\n`, { mode: 0o440 })
+      onTestFinished(() => rmSync(sudoers))
+      const user = mesh.openShell()
+      const remember = `${RUN} -- sh -c 'echo $PWD/seed >cache'`
+      const { err } = await user.does(
+        `echo old >seed; echo 'sh inner.sh' >outer.sh; echo 'sudo id -u' >inner.sh; ${remember}; ${remember}`,
+      )
+      expect(err.match(/cache names the copy of this folder on desk.*--same-path/g)).toHaveLength(1)
+      const holder = await user.out(`${SUBMIT} -- sh -c "$WAIT"`)
+      await user.until(`populi explain ${holder}`, 'runs on desk')
+
+      const out = await user.out(
+        `echo new >seed; ${RUN} -- sh -c 'cat $(cat cache)'; ${RUN} -- sh outer.sh; touch $GATE`,
+      )
+
+      expect(out).toBe(mayMount ? 'new\n0' : 'old\n0')
+    })
+
     if (!mayMount)
-      it('--same-path is refused with the cure', async () => {
-        const { code, err } = await mesh.openShell().type('populi run --on desk --same-path -- true')
-        expect([code, err]).toEqual([4, expect.stringContaining('allow user namespaces for bubblewrap')])
+      it('F5: --same-path is refused at once, `doctor` has the cure, and a comment refuses nothing', async () => {
+        const user = mesh.openShell()
+        const cure = expect.stringContaining('allow user namespaces for bubblewrap')
+        for (const verb of ['run', 'submit']) {
+          const { code, err } = await user.type(`populi ${verb} --on desk --same-path -- true`)
+          expect([code, err]).toEqual([4, cure])
+        }
+        expect((await user.type('populi doctor --test desk')).out).toEqual(cure)
+        expect(await user.out(`echo 'print(1) # try mlflow' >a.py; ${RUN} -- /usr/bin/python3 a.py`)).toBe(
+          '1',
+        )
       })
 
     if (mayMount) {
@@ -108,12 +136,26 @@ describe.runIf(canRunLaptopAndDesk()).each(['allowed', 'forbidden'] as const)(
         expect(await user.out(`populi cancel ${id} >&2; populi files ${id} --get >&2; cat saved`)).toBe('1')
       })
 
-      it('ssh accepts the files that its configuration includes', async () => {
-        const include = `/etc/ssh/ssh_config.d/${mesh.account.name}.conf`
-        writeFileSync(include, `Host ${mesh.account.name}\n  Port 2222\n`)
-        onTestFinished(() => rmSync(include))
-        const said = await mesh.openShell().out(`${RUN} --same-path -- ssh -G ${mesh.account.name}`)
-        expect(said).toContain('port 2222')
+      it('F6: a folder that is entered through a link has both its paths', async () => {
+        const script = `ln -s $PWD ../link; cd ../link
+          ${RUN} --same-path --env OUT=$PWD/out -- sh -c "mkdir \\$OUT; echo 1 >\\$OUT/a; echo 2 >$(pwd -P)/out/b"`
+        expect(await mesh.openShell().out(`${script}; cat out/*`)).toBe('1\n2')
+      })
+
+      it('F7: ssh accepts the files that its configuration includes, also through a link and nested', async () => {
+        const { name } = mesh.account
+        const [link, outer, inner] = [
+          `/etc/ssh/ssh_config.d/${name}.conf`,
+          `/etc/ssh/${name}.outer`,
+          `/etc/ssh/${name}.inner`,
+        ]
+        onTestFinished(() => {
+          for (const path of [link, outer, inner]) rmSync(path)
+        })
+        writeFileSync(inner, `Host ${name}\n  Port 2222\n`)
+        writeFileSync(outer, `Include "${name}.in*"\n`)
+        symlinkSync(outer, link)
+        expect(await mesh.openShell().out(`${RUN} --same-path -- ssh -G ${name}`)).toContain('port 2222')
       })
     }
   },

@@ -21,7 +21,7 @@ export const FILE_TRANSFER_ERRORS = {
     'let a line such as `setup = "npm ci"` in populi.project.toml make one there; a Python environment needs none, unless you say `--no-environment`',
   ),
   'files.no_same_path': entry(
-    'the command needs its folder at {path}, but {node} cannot mount it there: {cause}; {hint}, or add `--no-same-path` if the path does not matter',
+    'the command needs its folder at {path}, but {node} cannot mount it there: {cause}, or add `--no-same-path` if the path does not matter',
     409,
     4,
     'the message names what to change',
@@ -146,6 +146,18 @@ export const FILE_TRANSFER_ERRORS = {
     404,
     3,
     'move it back or make it anew; the files wait, and `populi files TASK --get` downloads them at once',
+  ),
+  'files.nothing_displaced': entry(
+    'this machine keeps no files that task {taskId} has displaced',
+    404,
+    3,
+    'they are kept for 30 days on the machine with the folder; `populi files {taskId}` says what has happened to its files',
+  ),
+  'files.unmounted': entry(
+    'the folder {folder} was on a disk or share at {mount}, which is not mounted now',
+    404,
+    3,
+    'mount it again; the files wait, and `populi files TASK --get` downloads them at once',
   ),
   'files.not_with': entry(
     '`--with` cannot upload {path}: {why}',

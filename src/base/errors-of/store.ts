@@ -68,6 +68,12 @@ export const STORE_ERRORS = {
     6,
     'run `chmod {wanted} {path}`; if another person may have read a key in it, join again with a new invite',
   ),
+  'store.wrong_file_system': entry(
+    'the file system of {path} has no {feature}, which a node needs; exFAT and most network shares lack them',
+    400,
+    6,
+    'choose a folder on an internal disk with --data-dir; your projects can stay where they are',
+  ),
   'store.ignores_modes': entry(
     'the volume of {path} ignores `chmod`, so every account that reaches it can read the keys of the node and control it',
     403,

@@ -32,6 +32,18 @@ export const FILES_LIMITS = {
   folderEntriesMax: 500_000,
   /** A file that changed less than this before a scan is compared by content, because some file systems keep times in steps of two seconds. */
   folderFreshMs: 2000,
+  /** Bytes that each submission reads on a file system with coarse stamps, such as exFAT or sshfs, the smallest files first. The others are judged by size and time. */
+  doubtedBytesMax: 256 * MiB,
+  /** Results of one command that are searched for the path of its copy, the smallest first. A path in the others is not found. */
+  searchedResultsMax: 2000,
+  /** The bytes of those results. */
+  searchedResultBytesMax: 32 * MiB,
+  /** Paths that are tried in order to find the scripts of a command, before it gets a mount that only its earlier results suggest. */
+  followedNamesMax: 20_000,
+  /** The text in which a node says why it cannot mount a folder, with bubblewrap's error line and the cure. */
+  mountBlockerCharsMax: 1000,
+  /** How long the files that results have displaced can be restored. A database is kept until the user deletes it. */
+  displacedKeptMs: 30 * 24 * 3_600_000,
   /** Files whose sizes are added up for one folder that is not uploaded, such as a virtual environment. They take 0.2 s. Above the limit, its size is not reported. */
   leftOutScansMax: 40_000,
   /** Files whose sizes are added up over all folders that are not uploaded. */

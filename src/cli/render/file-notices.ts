@@ -1,6 +1,6 @@
 /** The notices that follow from the view of a task. */
 
-import { basename, relative } from 'node:path'
+import { basename, isAbsolute, relative } from 'node:path'
 import {
   bundleNameOf,
   type Conflict,
@@ -43,19 +43,17 @@ const CONFLICT_CAUSES: Readonly<Record<string, string>> = {
   protected: 'is read-only here',
   open: 'is open or mounted in a program here, whose later writes would be lost',
   name: 'and another result have the same name on this disk',
+  invalid: 'is no valid name on this disk',
   steers: 'is a configuration file of populi or git',
 }
 
-/** The lists about deletions depend on the task, and `listResultNotices` has them. */
+/** The outcomes that need only their list. Deletions depend on the task, and `listResultNotices` has them. */
 const OUTCOME_CODES = {
   merged: 'files.merged',
   deduplicated: 'files.deduplicated',
   recreated: 'files.recreated',
-  setAside: 'files.set_aside',
-  displaced: 'files.displaced',
   stale: 'files.stale',
-  refused: 'files.refused',
-} as const satisfies Record<Exclude<Outcome, 'stayed' | 'removed'>, NoticeCode>
+} as const satisfies Partial<Record<Outcome, NoticeCode>>
 
 function describeConflict({ path, as, because = '', isDeferred }: Conflict): Notice[] {
   const known = Object.hasOwn(CONFLICT_CAUSES, because)
@@ -81,17 +79,57 @@ export function listReceiptNotices(receipt: Receipt | undefined, task: string, l
     if (because === 'damaged') return 'damaged'
     return isCollision && because !== 'steers' ? 'collisions' : 'others'
   })
+  const restore = `\`populi files ${task} --restore\``
+  const outside = (paths: readonly string[] = []): string[] =>
+    paths
+      .filter(isAbsolute)
+      .map((path) => (listsAll ? path : path.replace(/^.*?\/files\/displaced\/\d+\//s, '')))
+  const inside = (paths: readonly string[] = []): string[] => paths.filter((path) => !isAbsolute(path))
+  const after = (text: string, paths: readonly string[]): string | undefined =>
+    paths.length === 0 ? undefined : text + (listsAll ? paths.join(', ') : formatFirstFew(paths))
+  const locate = (paths: readonly string[] = []): string | undefined =>
+    [
+      after('those are now ', inside(paths)),
+      after(`${restore} brings them back, for 30 days: `, outside(paths)),
+    ]
+      .filter(Boolean)
+      .join('; ') || undefined
   return [
     notice('files.damaged', { paths: list(damaged.map(({ as }) => as)), task }),
     others.flatMap(describeConflict),
     notice('files.collision', {
       paths: [...new Set(collisions.map(({ path }) => path))],
-      as: list(collisions.map(({ as }) => as)),
+      outcome: after(
+        'the other versions were saved as ',
+        collisions.map(({ as }) => as),
+      ),
+    }),
+    notice('files.collision', {
+      paths: list(outside(receipt?.collided)),
+      outcome: `the last one counts, and for 30 days ${restore} puts the other versions beside it`,
     }),
     receipt?.isFolderReplaced ? notice('files.folder_replaced', {}) : [],
     Object.entries(OUTCOME_CODES).flatMap(([outcome, code]) =>
       notice(code, { paths: list(receipt?.[outcome as Outcome]) }),
     ),
+    notice('files.set_aside', { where: locate(receipt?.setAside) }),
+    notice('files.displaced', {
+      cause: 'results have displaced files that the command did not get',
+      where: locate([...(receipt?.displaced ?? []), ...inside(receipt?.collided)]),
+    }),
+    // The command would have deleted them at home too, without a word.
+    notice('files.displaced', {
+      cause: 'the command has deleted results of earlier ones',
+      where: locate(listsAll ? receipt?.outdated : inside(receipt?.outdated)),
+    }),
+    notice('files.refused', {
+      cause: 'no other machine may write into a repository or a data directory',
+      paths: list(receipt?.refused),
+    }),
+    notice('files.refused', {
+      cause: `this disk has no symbolic links (\`populi files ${task} --to FOLDER\` makes them on another)`,
+      paths: list(receipt?.unlinked),
+    }),
   ].flat()
 }
 
@@ -105,6 +143,7 @@ const STAY_CAUSES: Readonly<Record<string, string>> = {
   foreign:
     'it is downloaded too, but belongs to another account, so only root can free its space, in `files/deleted` of the data directory; `docker run --user` avoids that',
   too_deep: 'its folders are nested too deeply',
+  // From a worker of version 0.5.
   git_failed: 'git could not read its new commits there, and the next task replaces it',
   outside: 'it lies outside of the folder, and is deleted with the copy',
   recent: 'a checkpoint of the last seconds, which may be incomplete, comes only with `--get`',
@@ -133,6 +172,11 @@ function listLeftPathNotices(view: TaskView, folder: Folder): Notice[] {
     ...stays.flatMap(({ path, because }) =>
       notice('files.not_downloaded', { path, node, cause: explain(path, because) }),
     ),
+    ...notice('files.other_folder', {
+      subject: pathsFor('names_copy'),
+      place: `the copy of this folder on ${node}, which a program here cannot follow`,
+      effect: 'it names this folder',
+    }),
     ...notice('files.cache_kept', { node, paths: pathsFor('machine', 'kept'), task }),
     ...Object.entries(LOST_ATTRIBUTES).flatMap(([because, cause]) =>
       notice('files.attributes_lost', { cause, paths: pathsFor(because) }),
@@ -140,15 +184,27 @@ function listLeftPathNotices(view: TaskView, folder: Folder): Notice[] {
   ]
 }
 
+function buildImportCommand(task: string, { commits, stays = [], inside }: Folder): string | undefined {
+  const has = (cause: string): boolean => stays.some(({ because }) => because === cause)
+  const at = (path: string): string => relativeToStart({ path }, inside)
+  if (has('unbundled'))
+    return `git fetch ${at(`commits-${task}.git`)} 'refs/heads/*:refs/heads/task-${task}-*'`
+  if (commits === undefined) return undefined
+  // The files of the commits were downloaded, so only the index lags behind a branch that has moved.
+  const reset = commits === 'head' ? ' --update-head-ok && git reset -q' : ''
+  const objects = '"$(git rev-parse --git-common-dir)/lfs/objects"'
+  const large = has('lfs')
+    ? ` && mkdir -p ${objects} && cp -Rf ${at(`commits-${task}.lfs`)}/. ${objects}`
+    : ''
+  return `git fetch ${at(bundleNameOf(task))} 'refs/*:refs/*'${reset}${large}`
+}
+
 /** The notices about the files of a task, such as conflicts and pending downloads. */
 export function listFileNotices(view: TaskView, listsAll = false): (Notice & { task: string })[] {
   const { taskId: task, folder } = view
   if (folder === undefined) return []
-  const { home, unfetched, commits, inside } = folder
+  const { home, unfetched } = folder
   const checkpoints = home?.state === 'home' ? undefined : folder.checkpoint?.home
-  const fetch = `git fetch ${relativeToStart({ path: bundleNameOf(task) }, inside)} 'refs/*:refs/*'`
-  // The files of the commits were downloaded, so only the index lags behind a branch that has moved.
-  const command = commits === 'head' ? `${fetch} --update-head-ok && git reset -q` : commits && fetch
   return [
     unfetched
       ? notice('files.waiting', {
@@ -166,7 +222,7 @@ export function listFileNotices(view: TaskView, listsAll = false): (Notice & { t
           task,
         })
       : [],
-    home?.state === 'home' ? notice('files.commits', { command }) : [],
+    home?.state === 'home' ? notice('files.commits', { command: buildImportCommand(task, folder) }) : [],
     listLeftPathNotices(view, folder),
     fromWarnings(folder),
   ].flatMap((all) => all.map((one) => ({ ...one, task })))

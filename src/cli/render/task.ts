@@ -73,6 +73,7 @@ export function findTaskFailureHint(task: TaskView, typed?: readonly string[]): 
     reason === 'out_of_memory' ||
     reason === 'engine_missing' ||
     reason === 'images_missing' ||
+    reason === 'mount_missing' ||
     isLimitBlocker(reason)
   )
     return REASONS[reason].hint

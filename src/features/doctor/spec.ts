@@ -106,6 +106,8 @@ export const machineDiagnosticsSchema = z.object({
   sleepLockDeniedTo: optional(account),
   /** The node's user name. Set if that user may block a suspend only while logged in at the screen. */
   sleepLockNeedsLoginOf: optional(account),
+  /** Why a Linux machine that runs tasks for others cannot mount their folders, and the cure. */
+  noMount: optional(text.max(LIMITS.mountBlockerCharsMax)),
   /** The folders to which macOS denies the node access, and the program that needs the permission. */
   deniedFolders: optional(z.object({ names: list(short), program: text.max(LIMITS.folderPathCharsMax) })),
   /** The result of checking the machine's wake-up setup. Absent unless waking it is enabled. */

@@ -8,6 +8,16 @@ import { FILES_CALLS } from './spec.ts'
 export const filesFeature = defineFeature({
   name: 'files',
   calls: FILES_CALLS,
+  taskOptions: [
+    {
+      flag: '--keep-beside',
+      help: 'files that results displace stay beside them, as NAME.from-before-ID, and earlier results that the command deletes stay too; includes --files',
+      field: 'demand.resources.extra.keep_beside',
+      entries: ['run', 'submit', 'shell'],
+      since: '0.6',
+      includesFiles: true,
+    },
+  ],
   load: () => import('./node/index.ts'),
   commands: { cp: addCp, files: addFiles },
 })

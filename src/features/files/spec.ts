@@ -98,6 +98,8 @@ export const storedFilesViewSchema = z.lazy(() =>
     ),
     /** The file count and size of the content store, which holds snapshots and earlier results. */
     stored: optional(z.object(size)),
+    /** The files that results have displaced from the user's folders, and where they are. */
+    displaced: optional(z.object({ ...size, path: text })),
     /** The free space for more files. */
     roomBytes: count,
     deleted: optional(z.object({ copies: count, bytes: count, repositories: optional(list(text)) })),
@@ -180,6 +182,15 @@ export const FILES_CALLS = {
       action: 'files.copy',
       subject: `${inputs ? 'inputs' : 'results'} of ${task} to ${to}`,
     }),
+  }),
+  /** Brings back the files that the results of a task have displaced. `displaced` says where the files are that had their names. */
+  restore: defineCall({
+    route: 'POST /v1/results/restore',
+    roles: ADMIN,
+    input: z.object({ task: taskIdField, to: optional(end.shape.path.startsWith('/')) }),
+    output: z.object({ ...size, beside: list(text), displaced: optional(list(text)) }),
+    isSlow: true,
+    audit: ({ task }) => ({ action: 'files.copy', subject: `files that ${task} has displaced` }),
   }),
   /** The full receipt of the downloaded results of a task. The lists of a task's view are cut. */
   receipt: defineCall({

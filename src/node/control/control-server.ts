@@ -6,6 +6,7 @@
 
 import { once } from 'node:events'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
+import { dirname } from 'node:path'
 import type { Duplex } from 'node:stream'
 import { addAbortSignal } from 'node:stream'
 import type { z } from 'zod'
@@ -20,6 +21,7 @@ import {
   taskId,
   toCodedError,
 } from '../../base/index.ts'
+import { UNSUPPORTED_CODES } from '../../os/index.ts'
 import type { RoleChecker } from '../roles/rights.ts'
 import { readUpTo } from '../transport/bytes.ts'
 import { describeFirstIssue, toJson } from '../transport/json.ts'
@@ -162,9 +164,14 @@ export class ControlServer {
 /** Sets the umask around `listen`, which creates the socket, so that the socket never has wider permissions. */
 function listenPrivately(server: Server, path: string): Promise<void> {
   return new Promise((resolve, reject) => {
-    server.once('error', (cause) =>
-      reject(new CodedError('control.socket_unusable', { path, reason: systemErrorCode(cause) }, { cause })),
-    )
+    server.once('error', (cause) => {
+      const reason = systemErrorCode(cause)
+      reject(
+        UNSUPPORTED_CODES.includes(reason)
+          ? new CodedError('store.wrong_file_system', { path: dirname(path), feature: 'sockets' }, { cause })
+          : new CodedError('control.socket_unusable', { path, reason }, { cause }),
+      )
+    })
     const umask = process.umask(SOCKET_UMASK)
     try {
       server.listen(path, resolve)

@@ -10,7 +10,7 @@ import { randomBytes } from 'node:crypto'
 import { constants, link, open, rm, stat, unlink, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { CodedError } from '../../base/index.ts'
-import { isOpenByConsent, makeFolder, syncPath } from '../../os/index.ts'
+import { isOpenByConsent, makeFolder, syncPath, UNSUPPORTED_CODES } from '../../os/index.ts'
 
 /** File modes are not checked on Windows, which uses access control lists instead. */
 const HAS_POSIX_MODES = process.platform !== 'win32'
@@ -91,6 +91,12 @@ async function linkUnlessTaken(draft: string, path: string): Promise<boolean> {
     return true
   } catch (cause) {
     if (systemCode(cause) === 'EEXIST') return false
+    if (UNSUPPORTED_CODES.includes(systemCode(cause)))
+      throw new CodedError(
+        'store.wrong_file_system',
+        { path: dirname(path), feature: 'hard links' },
+        { cause },
+      )
     throw cause
   }
 }

@@ -103,6 +103,7 @@ export function buildPlacementCandidates(mesh: PlacementMeshState): readonly Can
       knowsImages: self || supportsProtocolFeature(record, 'images'),
       takesSecrets: self || supportsProtocolFeature(record, 'secrets'),
       takesFiles: self || supportsProtocolFeature(record, 'files'),
+      noMount: record?.no_mount ?? undefined,
       filesFreeBytes: record?.files_room_bytes ?? undefined,
       functions: self ? mesh.functionsHere : (record?.functions ?? []),
       surface: self ? 'local' : surfaceOf(record, mesh.linkOf(peer)),

@@ -61,6 +61,7 @@ export function buildRetryRequest(
     folder: folder && {
       path: folder.path,
       origin: uploadedFolderOf(record.work)?.origin,
+      alias: files?.alias,
       also: [],
       alsoIfThere: folder.also,
       keep: folder.keep,

@@ -111,9 +111,10 @@ function describeOrigin({
   folder,
   demand,
   copyOf,
-}: Pick<RunRequest, 'folder' | 'demand' | 'copyOf'>): Pick<UploadedFolder, 'origin'> {
+}: Pick<RunRequest, 'folder' | 'demand' | 'copyOf'>): Pick<UploadedFolder, 'origin' | 'alias'> {
   const origin = copyOf === undefined ? folder?.path : folder?.origin
-  return origin === undefined || demand?.resources?.extra?.['no_same_path'] === true ? {} : { origin }
+  if (origin === undefined || demand?.resources?.extra?.['no_same_path'] === true) return {}
+  return { origin, ...(folder?.alias && { alias: folder.alias }) }
 }
 
 /** Describes the folder for the task envelope. */

@@ -19,3 +19,11 @@ export function listKernelFolder(folder: string): readonly string[] {
 
 /** The standard mount points of procfs and sysfs. */
 export const KERNEL_FOLDERS = { procfs: '/proc', sysfs: '/sys' } as const
+
+/** The switches with which distributions forbid user namespaces. */
+export const readUserNamespaceSettings = (): string[] =>
+  [
+    'kernel/apparmor_restrict_unprivileged_userns',
+    'kernel/unprivileged_userns_clone',
+    'user/max_user_namespaces',
+  ].map((name) => readKernelFile(`/proc/sys/${name}`))

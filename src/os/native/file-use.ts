@@ -34,3 +34,23 @@ export function loadFileUseProbe(): (path: string) => FileUse | undefined {
   }
   return (path) => tryOrUndefined(() => probe(path))
 }
+
+/** The same number on Linux and macOS, as in unistd.h. */
+const F_TLOCK = 2
+
+/**
+ * The returned function says whether a process has a lock on a file, as SQLite has on an open database in WAL mode, and DuckDB on any.
+ * That also works on macOS and over a network.
+ */
+export function loadLockProbe(): (path: string) => boolean {
+  const lockf = tryOrUndefined(() => koffi.load(null).func('lockf', 'int', ['int', 'int', 'int64']))
+  const probe = (path: string): boolean => {
+    const file = openSync(path, constants.O_WRONLY | constants.O_NONBLOCK | constants.O_NOFOLLOW)
+    try {
+      return lockf?.(file, F_TLOCK, 0) === -1 && [os.errno.EAGAIN, os.errno.EACCES].includes(koffi.errno())
+    } finally {
+      closeSync(file)
+    }
+  }
+  return (path) => tryOrUndefined(() => probe(path)) === true
+}

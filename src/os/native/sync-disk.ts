@@ -1,5 +1,5 @@
 /** syncfs(2), which writes out one whole file system. Node.js does not offer it. */
-import { open, statfs } from 'node:fs/promises'
+import { constants, open, statfs } from 'node:fs/promises'
 import { promisify } from 'node:util'
 import koffi from 'koffi'
 import { tryOrUndefined } from '../../base/index.ts'
@@ -16,5 +16,19 @@ export function loadDiskSync(): DiskSync {
     if (syncfs === undefined || (await statfs(path).catch(() => undefined))?.type === FUSE) return false
     await using file = await open(path).catch(() => undefined)
     return file !== undefined && (await syncfs(file.fd)) === 0
+  }
+}
+
+/**
+ * On macOS, Node.js flushes the cache of the drive with every sync (`F_FULLFSYNC`). The returned function only hands a file to the drive,
+ * with fsync(2), and one flush then covers all such files, as fcntl(2) says. It resolves to false if it has failed.
+ */
+export function loadSyncWithoutFlush(): DiskSync | undefined {
+  if (process.platform !== 'darwin') return undefined
+  const fsync = tryOrUndefined(() => promisify(koffi.load(null).func('fsync', 'int', ['int']).async))
+  if (fsync === undefined) return undefined
+  return async (path) => {
+    await using file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK).catch(() => undefined)
+    return file !== undefined && (await fsync(file.fd)) === 0
   }
 }

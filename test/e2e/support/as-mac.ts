@@ -6,7 +6,7 @@ import koffi from 'koffi'
 // The modules with machine code choose their binary by the platform, so they are loaded first.
 import 'classic-level'
 
-const ONLY_LINUX = ['pipe2', 'tee', 'prctl', 'renameat2', 'syscall']
+const ONLY_LINUX = ['pipe2', 'tee', 'prctl', 'renameat2', 'syncfs', 'syscall']
 const TERMIOS_BYTES = 72
 const AT_FDCWD = -100
 /** `RENAME_SWAP` and `RENAME_EXCL` of macOS, with their numbers on Linux. */

@@ -14,6 +14,8 @@ const SCRIPT = `at="$0/$POPULI_TASK_ID"; rm -f "$at.end"; mkfifo "$at.end"; echo
 grep -ar '' . --exclude="started-$POPULI_TASK_ID" > "$at.new"; mv "$at.new" "$at.saw"
 while :; do read -r rest < "$at.end"; eval "$rest"; done`
 const DATABASE = 'SQLite format 3\0'
+/** An ignored folder that some commands write anew, and others read whole. */
+const PARTS = 'runs/parts/'
 /** Many histories share the 64 tasks that a worker takes. */
 const UNFINISHED_MAX = 3
 
@@ -65,9 +67,9 @@ export class FolderHistory {
   /** What the user was told about results. */
   private notices = ''
 
-  constructor(mesh: TestMesh, seed: number) {
+  constructor(mesh: TestMesh, seed: number, parent = mesh.folder) {
     this.random = new Random(seed)
-    this.folder = join(mesh.folder, `project-${seed}`)
+    this.folder = join(parent, `project-${seed}`)
     this.outside = join(mesh.folder, `outside-${seed}`)
     this.laptop = mesh.get('laptop')
     this.keeper = seed % 2 === 0 ? mesh.get('nas') : undefined
@@ -286,15 +288,12 @@ export class FolderHistory {
 
   /** An ignored output exists at home. It gives way, unless the user writes it again after the submission. */
   private async overwriteTrial(): Promise<void> {
-    const { leftOut, beside } = this.model
+    const { leftOut } = this.model
     const path = `trial-${this.steps.length}.pt`
     this.writeAtHome(path, `first ${path}\n`, leftOut)
     const [task, id] = await this.start([])
     if (this.random.float() < 0.3) this.writeAtHome(path, `second ${path}\n`, leftOut)
-    else {
-      beside.add(`${leftOut[path]}`)
-      delete leftOut[path]
-    }
+    else delete leftOut[path]
     await this.complete(task, id, [write(path, `trained ${id}`)])
   }
 
@@ -412,7 +411,22 @@ export class FolderHistory {
   private async finish(): Promise<void> {
     const [task, id] = this.pickRunning()
     if (task === undefined) return
-    await this.complete(task, id, this.drawEffects(id, task.running.get(id) ?? {}))
+    const saw = task.running.get(id) ?? {}
+    const effects = this.drawEffects(id, saw)
+    const parts = Object.keys(saw).filter((path) => path.startsWith(PARTS))
+    const text = parts
+      .toSorted()
+      .map((path) => saw[path])
+      .join('')
+    if (this.random.float() < 0.4)
+      effects.push([`{ echo ${id}; cat ${PARTS}* || :; } > total`, 'total', `${id}\n${text}`])
+    if (this.random.float() < 0.5) return this.complete(task, id, effects)
+    const written = Array.from({ length: this.random.integer(1, 4) }, (_, at) =>
+      write(PARTS + at, `part ${at} of ${id}`),
+    )
+    const [[command, ...first] = write('', ''), ...others] = written
+    const deleted = parts.filter((path) => !(path in filesOf(written)))
+    await this.complete(task, id, [...effects, [`rm -rf ${PARTS}; ${command}`, ...first], ...others], deleted)
   }
 
   private drawEffects(id: string, saw: Files): Effect[] {
@@ -421,9 +435,14 @@ export class FolderHistory {
     return effects.filter(() => this.random.float() < 0.7)
   }
 
-  private async complete(task: Task, id: string, effects: readonly Effect[]): Promise<void> {
+  private async complete(
+    task: Task,
+    id: string,
+    effects: readonly Effect[],
+    deleted: readonly string[] = [],
+  ): Promise<void> {
     await this.release(id, commandOf(effects))
-    this.model.end(task.submitted, task.running.get(id) ?? {}, filesOf(effects))
+    this.model.end(task.submitted, task.running.get(id) ?? {}, filesOf(effects), deleted)
     task.running.delete(id)
     this.undownloaded.push(id)
   }

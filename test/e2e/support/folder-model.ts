@@ -16,6 +16,8 @@ interface Result {
   readonly of: Submitted
   readonly saw: Files
   readonly made: Files
+  /** Results of other commands that it has deleted in a folder that it has rewritten. */
+  readonly deleted: readonly string[]
 }
 
 /** Every line is written once, so a set of lines describes a text. */
@@ -41,6 +43,7 @@ export class FolderModel {
   private readonly edited: Record<string, number> = {}
   /** The folder as it would be without the user, since the last submission. */
   private untouched: Files = {}
+  private readonly lastPlaced: Files = {}
   private placed = 0
   private submissions = 0
 
@@ -63,38 +66,50 @@ export class FolderModel {
   start(task: Submitted): Files {
     const files = { ...task.snapshot }
     const named: Files = {}
-    for (const result of this.results.slice(0, task.placed).filter(({ of }) => task.after.includes(of)))
+    const holders = new Map<string, 'after' | 'own' | 'other'>()
+    for (const result of this.results.slice(0, task.placed).filter(({ of }) => task.after.includes(of))) {
+      for (const path of result.deleted.filter((one) => named[one] === result.saw[one])) {
+        delete named[path]
+        delete files[path]
+        holders.set(path, 'after')
+      }
       for (const [path, text] of Object.entries(result.made)) {
         named[path] = merged(named[path], result, path) ?? text
         const isContained = isAppended(result, path) && hasLines(task.snapshot[path], named[path])
         files[path] = isContained ? String(task.snapshot[path]) : named[path]
+        holders.set(path, 'after')
       }
-    const holders = new Map<string, 'after' | 'own' | 'other'>(
-      Object.keys(named).map((path) => [path, 'after']),
-    )
+    }
+    const set = (path: string, text: string | undefined) => {
+      if (text === undefined) delete files[path]
+      else files[path] = text
+    }
     for (const result of this.results.slice(task.placed))
-      for (const [path, text] of Object.entries(result.made)) {
-        const [current, holder] = [files[path], holders.get(path)]
+      for (const path of [...result.deleted, ...Object.keys(result.made)]) {
+        const [text, current, holder] = [result.made[path], files[path], holders.get(path)]
+        if (text === undefined && current !== result.saw[path]) continue
         const both = merged(current, result, path)
         if (result.of === task || task.after.includes(result.of)) {
-          files[path] = both ?? text
+          set(path, both ?? text)
           holders.set(path, result.of === task ? 'own' : 'after')
           continue
         }
         const isEdited = (task.edited[path] ?? 0) > result.of.order
         const mayGiveWay =
-          current === undefined ? !isEdited : holder === 'own' || holder === 'other' || path === 'db'
+          current === undefined
+            ? !isEdited && holder !== 'after'
+            : holder === 'own' || holder === 'other' || path === 'db'
         const continues = current === result.saw[path] && mayGiveWay
         const overrides = result.of.order < task.order && holder !== 'after' && holder !== 'own'
         if (!continues && (isEdited || (both === undefined && !overrides))) continue
-        files[path] = both ?? text
+        set(path, both ?? text)
         holders.set(path, holder ?? 'other')
       }
     return files
   }
 
-  end(of: Submitted, saw: Files, made: Files): void {
-    this.results.push({ of, saw, made })
+  end(of: Submitted, saw: Files, made: Files, deleted: readonly string[] = []): void {
+    this.results.push({ of, saw, made, deleted })
   }
 
   /** Files come from a command that still runs, or go again with `undefined`. No waiting task gets that. */
@@ -107,13 +122,17 @@ export class FolderModel {
 
   /** The user's machine is on, and gets the results that it lacks. */
   download(): void {
-    for (const result of this.results.slice(this.placed))
+    for (const result of this.results.slice(this.placed)) {
+      for (const path of result.deleted.filter((one) => this.home[one] === result.saw[one]))
+        this.fetch({ [path]: undefined })
       for (const [path, text] of Object.entries(result.made)) {
         const here = this.home[path] ?? this.leftOut[path]
         const next = here === undefined || here === result.saw[path] ? text : merged(here, result, path)
-        if (next === undefined) this.beside.add(text)
-        else this.home[path] = this.untouched[path] = next
+        const isOfOtherCommand = here === this.lastPlaced[path] && (this.edited[path] ?? 0) <= result.of.order
+        if (next === undefined && (!isOfOtherCommand || path === 'db')) this.beside.add(text)
+        else this.home[path] = this.untouched[path] = this.lastPlaced[path] = next ?? text
       }
+    }
     this.placed = this.results.length
   }
 }

@@ -349,6 +349,7 @@ export class FakeControl implements NodeControl {
   snapshot: NodeControl['snapshot'] = () => notKnown('snapshot')
   taskPath: NodeControl['taskPath'] = () => notKnown('path')
   copyResults: NodeControl['copyResults'] = () => notKnown('results')
+  restore: NodeControl['restore'] = () => notKnown('restore')
   findMaker: NodeControl['findMaker'] = () => notKnown('findMaker')
   variables: NodeControl['variables'] = () => notKnown('variables')
   compareRuns: NodeControl['compareRuns'] = () => notKnown('compareRuns')

@@ -18,7 +18,7 @@ import { sleepRuleAdvice } from '../polkit-rules.ts'
 import { DOCTOR_CALLS } from '../spec.ts'
 import { type DoctorFacts, type Finding, findingFromError } from './finding.ts'
 import { collectFindings } from './findings.ts'
-import { deniedFolderNotices } from './owner-advice.ts'
+import { deniedFolderNotices, mountNotices } from './owner-advice.ts'
 import {
   findRefusedProbe,
   findTailscaleRelay,
@@ -273,7 +273,7 @@ function permissionNotices(facts: DoctorFacts): readonly string[] {
     if (machine === undefined) return []
     const { sleepLockNeedsLoginOf: user, dataDir } = machine
     const sleep = user === undefined ? [] : [`Warning: on ${node}, ${sleepRuleAdvice(user, dataDir)}`]
-    return [...sleep, ...deniedFolderNotices(node, machine)]
+    return [...sleep, ...mountNotices(node, machine), ...deniedFolderNotices(node, machine)]
   })
 }
 

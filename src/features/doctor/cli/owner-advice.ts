@@ -9,11 +9,14 @@ import { DOCTOR_CALLS, type MachineDiagnostics } from '../spec.ts'
 /** Returns warnings about missing permissions. Errors of the checks are ignored, so that they do not fail the calling command. */
 export async function listPermissionWarnings(cli: Cli, lends: boolean): Promise<readonly string[]> {
   try {
-    if (isMacos()) {
+    const ask = async (describe: typeof mountNotices): Promise<readonly string[]> => {
       const { nodeId: node } = await cli.client.status()
-      return deniedFolderNotices(node, (await cli.clientOf(DOCTOR_CALLS).doctor({ node })).machine)
+      return describe(node, (await cli.clientOf(DOCTOR_CALLS).doctor({ node })).machine)
     }
-    return lends ? [...(await sleepLockNotices(cli)), ...(await gpuYieldNotices(cli))] : []
+    if (isMacos()) return await ask(deniedFolderNotices)
+    if (!lends) return []
+    const ofMount = await ask(mountNotices).catch(() => [])
+    return [...(await sleepLockNotices(cli)), ...ofMount, ...(await gpuYieldNotices(cli))]
   } catch (thrown) {
     if (thrown instanceof CodedError) return []
     throw thrown
@@ -45,6 +48,16 @@ export function deniedFolderNotices(node: string, { deniedFolders }: MachineDiag
   return [
     printable(
       `Warning: macOS keeps the node of ${node} out of ${joinWithAnd(names)}, so --files and \`populi cp\` fail there. Use a folder such as ~/code, or add ${program} under System Settings > Privacy & Security > Full Disk Access, and run \`populi service restart\`.`,
+    ),
+  ]
+}
+
+/** Most tasks need no mount, so this is no problem either. */
+export function mountNotices(node: string, { noMount }: MachineDiagnostics): readonly string[] {
+  if (noMount === undefined) return []
+  return [
+    printable(
+      `Warning: ${node} cannot give a folder its own path, which MLflow and \`--same-path\` need: ${noMount}.`,
     ),
   ]
 }

@@ -12,6 +12,7 @@ import {
 import { readTailnet, readTailscaleOptions } from '../../../net/tailscale/index.ts'
 import type { ProblemBannerView } from '../../../node/control/index.ts'
 import { errorToBanner, type FeatureParts, type Host, listNodeWarnings } from '../../../node/index.ts'
+import { isMacos } from '../../../os/index.ts'
 import { modelsFeature } from '../../models/index.ts'
 import { wakeFeature } from '../../wake/index.ts'
 import type {
@@ -66,7 +67,9 @@ function createDoctor(host: Host): (request: DoctorRequest) => Promise<DoctorVie
       ),
       use(wakeFeature)?.check(),
     ])
-    return { ...own, ...(wake && { wake }) }
+    const record = node.membership.member(identity.peerId)?.record
+    const noMount = config.remote.lends && !isMacos() && record?.no_mount
+    return { ...own, ...(noMount && { noMount }), ...(wake && { wake }) }
   }
   const callBacks = new TwoWayPeerProber({
     rpc: node.rpc,

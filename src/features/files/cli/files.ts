@@ -33,6 +33,7 @@ interface FilesOptions {
   readonly get?: boolean
   readonly to?: string
   readonly inputs?: boolean
+  readonly restore?: boolean
   readonly attempt?: number
   readonly delete?: boolean
 }
@@ -47,7 +48,8 @@ export function addFiles(cli: Cli, program: Command): void {
     run: async (options, [task]) => {
       if (options.inputs && options.to === undefined)
         throw invalidInput('--inputs', 'no --to', 'a folder: `populi files 4711 --inputs --to old`')
-      if (options.to !== undefined) await copyResults(cli, task, options.to, options)
+      if (options.restore) await restoreDisplaced(cli, task, options)
+      else if (options.to !== undefined) await copyResults(cli, task, options.to, options)
       else if (task === undefined)
         await (options.get && options.attempt === undefined ? getAllResults : showKept)(cli, options)
       else if (options.on !== undefined) await showKeptResults(cli, await cli.task(task), options)
@@ -65,6 +67,10 @@ export function addFiles(cli: Cli, program: Command): void {
       'copy the downloaded results of the task into this folder, as the task has made them, and the files that it has deleted',
     )
     .option('--inputs', 'with --to: copy the files that the task was submitted with, instead of its results')
+    .option(
+      '--restore',
+      'bring back the files that the results of the task have displaced; with --to, into that folder',
+    )
     .option(
       '--attempt <n>',
       'the files of this earlier attempt, which `populi task` lists',
@@ -124,6 +130,22 @@ async function copyResults(
     await cli.tell(`names were taken, so some were saved as ${formatTruncatedList(copied.beside)}`)
   if (copied.missing.length > 0)
     throw new CodedError('files.not_stored', { paths: formatTruncatedList(copied.missing) })
+}
+
+async function restoreDisplaced(cli: Cli, name: string | undefined, options: FilesOptions): Promise<void> {
+  const { on, get, attempt, inputs, to, delete: deletes } = options
+  if (name === undefined)
+    throw invalidInput('--restore', 'no task', 'the id of a task: `populi files 4711 --restore`')
+  if (get || deletes || inputs || (on ?? attempt) !== undefined)
+    throw invalidInput('--restore', 'other options', 'a task, and at most --to')
+  await checkNodeSupportsOptions(cli, { '--restore': true }, '0.6')
+  const task = await cli.task(name)
+  const restored = await cli.clientOf(FILES_CALLS).restore({ task, to: to && resolve(cli.io.cwd, to) })
+  await cli.answer(restored, () => `${formatFileCountAndSize(restored)} restored\n`)
+  if (restored.beside.length > 0)
+    await cli.tell(`names were taken, so some were saved as ${formatTruncatedList(restored.beside)}`)
+  if (restored.displaced?.length)
+    await cli.tell(`the files that had their names are now ${formatTruncatedList(restored.displaced)}`)
 }
 
 async function getAllResults(cli: Cli, { on, delete: deletes }: FilesOptions): Promise<void> {

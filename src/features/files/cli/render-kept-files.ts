@@ -23,7 +23,7 @@ const COLUMNS: readonly Column<Row>[] = [
 
 /** @param now this machine's Unix time in ms, used to compute the expiry dates. */
 export function formatKeptFiles(
-  { node, copies, results, roomBytes, deleted, stored }: StoredFilesView,
+  { node, copies, results, roomBytes, deleted, stored, displaced }: StoredFilesView,
   now: number,
   display: Parameters<typeof renderTable>[2],
 ): string {
@@ -54,7 +54,10 @@ export function formatKeptFiles(
   const store = stored
     ? `Its store of snapshots and earlier results takes ${formatSize(stored.bytes)}.\n`
     : ''
-  return `${gone}${repositories}${table}${store}There is space for ${formatSize(roomBytes)} more.\n`
+  const saved = displaced
+    ? `Files that results have displaced take ${formatSize(displaced.bytes)}, in ${printable(displaced.path)}.\n`
+    : ''
+  return `${gone}${repositories}${table}${store}${saved}There is space for ${formatSize(roomBytes)} more.\n`
 }
 
 export function formatKeptResults(

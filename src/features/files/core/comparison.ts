@@ -1,4 +1,5 @@
 import type { Entry, FileEntry, FileStamps } from './entry.ts'
+import { foldInode } from './stamps.ts'
 
 /** The `stat` values of a transferred file, on the sender and on this machine right after writing. Used to skip unchanged files. */
 export interface TransferredFileStamps {
@@ -72,7 +73,7 @@ export const haveSameStamps = (left: FileStamps, right: FileStamps): boolean =>
   left.size === right.size &&
   left.mtimeMs === right.mtimeMs &&
   left.ctimeMs === right.ctimeMs &&
-  left.ino === right.ino
+  (left.ino === right.ino || foldInode(left.ino) === foldInode(right.ino))
 
 /** The `stat` fields that can be compared across machines. Transfers preserve the modification time to within a millisecond. */
 export type FileVersion = Pick<FileStamps, 'size' | 'mtimeMs'>

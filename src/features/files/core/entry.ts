@@ -10,7 +10,7 @@ export interface FileEntry extends FileStamps {
   readonly kind: 'file'
   readonly path: string
   readonly isExecutable: boolean
-  /** The file was modified just before the scan, so a second write might leave its size and timestamps unchanged. */
+  /** A second write might leave the stamps unchanged: the file was modified just before the scan, or its file system has coarse stamps. */
   readonly isFresh: boolean
   /** The file's mode grants no permissions to group or others. */
   readonly isPrivate?: true
@@ -18,6 +18,8 @@ export interface FileEntry extends FileStamps {
   readonly mode?: number
   /** Marks a large result of an earlier command. The file is transferred only to folder copies that already have a version of it. */
   readonly isOptional?: true
+  /** Marks a result of an earlier command that the user has not edited. */
+  readonly isResult?: true
 }
 
 /**
@@ -144,4 +146,11 @@ export const pathsOf = (entries: readonly Entry[]): string[] => entries.map(({ p
 export function withAncestors(files: readonly Entry[]): Entry[] {
   const folders = Array.from(ancestorFoldersOf(pathsOf(files)), (path) => ({ kind: 'folder', path }) as const)
   return inWalkOrder([...folders, ...files])
+}
+
+/** @returns whether a result has files in the same top-level folder as a path, or beside a path that is in none. */
+export function listRewritten(results: readonly Entry[]): (path: string, isFolder: boolean) => boolean {
+  const topOf = (path: string): string => path.slice(0, path.indexOf('/') + 1)
+  const written = new Set(results.flatMap(({ kind, path }) => (kind === 'folder' ? [] : topOf(path))))
+  return (path, isFolder) => written.has(topOf(isFolder ? `${path}/` : path))
 }

@@ -4,6 +4,8 @@ import type { Entry } from './entry.ts'
 
 export const SQLITE_HEADER = 'SQLite format 3\0'
 export const WAL_SUFFIX = '-wal'
+/** The journals that hold rows. */
+export const JOURNAL_SUFFIXES = [WAL_SUFFIX, '-journal']
 
 /** The database of an SQLite journal. SQLite would apply an outdated journal to a newer database, so the two must change together. */
 export const findDatabaseOfJournal = (path: string): string | undefined =>
@@ -35,5 +37,9 @@ const CODE =
   /\.(py[xi]?|ipynb|(ba|z)?sh|r|jl|rb|pl|lua|[cm]?[jt]s|go|rs|java|[ch](pp)?|cc|cuh?|sql|ya?ml|toml|json|ini|cfg|conf|env|mk|smk)$|(^|\/)((make|snake|docker|just)file|requirements[^/]*\.txt)$/i
 
 /** Whether a file seems to be a program or its settings, to which no later task may add lines. */
-export const isCode = (entry: Entry | undefined): boolean =>
-  entry?.kind === 'file' && (entry.isExecutable || CODE.test(entry.path))
+export const isCode = (entry: Entry | undefined, hasModes = true): boolean =>
+  entry?.kind === 'file' && ((hasModes && entry.isExecutable) || CODE.test(entry.path))
+
+/** On exFAT and NTFS, every file is executable. A result may show the mode that it was given until the next mount. */
+export const tellsPrograms = (entries: readonly Entry[]): boolean =>
+  entries.some((entry) => entry.kind === 'file' && !entry.isExecutable && !entry.isResult)

@@ -30,13 +30,16 @@ export class IgnoreFile {
   private readonly folderNames = new Map<string, number>()
   private readonly others: readonly (readonly [number, IgnoreRule])[]
 
-  /** `name` is the file name shown to users. */
-  constructor(name: string, text: string) {
+  private readonly fold: (text: string) => string
+
+  /** `name` is the file name shown to users. Like git, `ignoresCase` folds only ASCII letters. */
+  constructor(name: string, text: string, ignoresCase = false) {
     this.name = name
+    this.fold = ignoresCase ? (one) => one.replace(/[A-Z]+/g, (upper) => upper.toLowerCase()) : (one) => one
     this.rules = text
       .replace(/^\uFEFF/, '')
       .split('\n')
-      .flatMap((line) => parseRule(line.replace(/\r$/, '')) ?? [])
+      .flatMap((line) => parseRule(line.replace(/\r$/, ''), this.fold) ?? [])
     const others: [number, IgnoreRule][] = []
     for (const [place, rule] of this.rules.entries()) {
       if (!rule.isForNames || rule.glob.length > 0) {
@@ -65,8 +68,10 @@ export class IgnoreFile {
     return this.rules.some(({ spelled }) => (below ? spelled?.startsWith(`${path}/`) : spelled === path))
   }
 
-  /** Returns the last rule that matches. `path` is relative to this file's folder; `name` and `path` are byte strings. */
-  ruleFor(name: string, path: string, isFolder: boolean): IgnoreRule | undefined {
+  /** Returns the last rule that matches. The path is relative to this file's folder; it and the name are byte strings. */
+  ruleFor(ownName: string, ownPath: string, isFolder: boolean): IgnoreRule | undefined {
+    const name = this.fold(ownName)
+    const path = this.fold(ownPath)
     const named = (isFolder ? this.folderNames : this.fileNames).get(name) ?? -1
     for (const [place, rule] of this.others) {
       if (place < named) break
@@ -84,11 +89,11 @@ function matches({ literal, glob, ending }: IgnoreRule, subject: string): boolea
     : matchesGlob(glob, subject.slice(literal.length))
 }
 
-function parseRule(line: string): IgnoreRule | undefined {
+function parseRule(line: string, fold: (text: string) => string): IgnoreRule | undefined {
   if (line.startsWith('#')) return undefined
   const text = withoutSpaces(line)
   const isNegated = text.startsWith('!')
-  const whole = toByteString(isNegated ? text.slice(1) : text)
+  const whole = fold(toByteString(isNegated ? text.slice(1) : text))
   const isForFolders = whole.endsWith('/')
   const pattern = isForFolders ? whole.slice(0, -1) : whole
   const isForNames = !pattern.includes('/')

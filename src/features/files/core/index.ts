@@ -50,6 +50,7 @@ export {
   largestFolder,
   linkStaysInside,
   listHardLinks,
+  listRewritten,
   NO_STAMPS,
   nameOf,
   parentOf,
@@ -65,6 +66,7 @@ export {
   isConfigOrGitFileName,
   isHarmlessConfigResult,
   isJournalOfResult,
+  JOURNAL_SUFFIXES,
   SQLITE_HEADER,
   WAL_SUFFIX,
 } from './file-types.ts'
@@ -103,6 +105,7 @@ export {
   conflictName,
   escapeNonUtf8Name,
   findCollision,
+  isPortableFileName,
   KEEPER_CONFLICT_LABEL,
   type NameSensitivity,
   renameCollidingEntries,
@@ -119,6 +122,14 @@ export {
   type Writer,
 } from './reconcile.ts'
 export { planServerUpdate, type ServerCopyFacts } from './server-update.ts'
+export {
+  foldInode,
+  isDoubted,
+  markDoubted,
+  maySameVersion,
+  pickDoubted,
+  SYNTHETIC_INODE_BASE,
+} from './stamps.ts'
 export {
   FolderUploadRules,
   type IgnoreFiles,

@@ -8,9 +8,10 @@ import {
   indexByPath,
   inWalkOrder,
   isFile,
+  listRewritten,
   parentOf,
 } from './entry.ts'
-import { findDatabaseOfJournal, isCode, WAL_SUFFIX } from './file-types.ts'
+import { findDatabaseOfJournal, isCode, tellsPrograms, WAL_SUFFIX } from './file-types.ts'
 import { withKeptMode } from './modes.ts'
 import { type InputPolicy, reconcile } from './reconcile.ts'
 
@@ -37,8 +38,10 @@ interface Layer {
   readonly order: number
   readonly entries: readonly Entry[]
   readonly deleted: readonly string[]
-  /** The paths that the command deleted, and that stay because it had no `--delete`. */
-  readonly spared: readonly string[]
+  /** The task has `--delete`. */
+  readonly deletes: boolean
+  /** The task displaces the earlier results that it has deleted. */
+  readonly displaces?: boolean | undefined
   /** Merges two versions of a file if both only had lines appended. Otherwise returns `undefined`. */
   merge(current: FileEntry, result: FileEntry): FileEntry | undefined
   haveSameContent(current: FileEntry, result: FileEntry): boolean
@@ -66,11 +69,13 @@ export class LayeredFolder {
   private readonly pinned: Map<string, 'after' | 'own'>
   private readonly changes: { revision: number; path: string; entry: Entry | undefined }[] = []
   private readonly versions = new Map<string, LayeredFolder['changes']>()
+  private readonly hasModes: boolean
   private base: ReadonlyMap<string, Entry> | undefined
 
   constructor(snapshot: readonly Entry[], submitted: Submitted) {
     this.snapshot = snapshot
     this.submitted = submitted
+    this.hasModes = tellsPrograms(snapshot)
     this.edited = new Map(submitted.edited.map(([path, at]) => [path, at]))
     this.rewritten = new Map(submitted.edited.map(([path, , at]) => [path, at]))
     this.pinned = new Map(submitted.pinned.map((path) => [path, 'after']))
@@ -110,29 +115,30 @@ export class LayeredFolder {
 
   /** Layers must be added in the order in which their commands ended. */
   add(layer: Layer): void {
-    const { revision, order, entries, deleted, spared } = layer
+    const { revision, order, entries, deleted } = layer
     const source = this.sourceOf(layer)
     if (source === undefined) return
     const files = new Set(entries.filter(isFile).map(({ path }) => path))
-    const taken = new Set<string>()
+    const isRewritten = listRewritten(layer.displaces ? entries : [])
+    const [taken, emptied] = [new Set<string>(), new Set<string>()]
     const put = (path: string, entry: Entry | undefined): void => {
-      const of = findDatabaseOfJournal(path) ?? ''
+      const [of, isFolder] = [findDatabaseOfJournal(path) ?? '', this.at(path)?.kind === 'folder']
       const database = taken.has(of) ? 'replaced' : files.has(of) ? 'kept' : undefined
-      if (this.put(layer, source, path, entry, database) && isFile(entry)) taken.add(path)
+      const version = this.judge(layer, source, path, entry, database, isRewritten(path, isFolder))
+      if (version === 'skip') return
+      if (entry === undefined && isFolder) emptied.add(path)
+      else this.set(revision, path, version)
+      if (isFile(entry)) taken.add(path)
     }
-    const {
-      folders = [],
-      journals = [],
-      others = [],
-    } = Object.groupBy(deleted, (path) => {
-      if (this.at(path)?.kind === 'folder') return 'folders'
-      return files.has(findDatabaseOfJournal(path) ?? '') ? 'journals' : 'others'
-    })
+    const { journals = [], others = [] } = Object.groupBy(deleted, (path) =>
+      files.has(findDatabaseOfJournal(path) ?? '') && this.at(path)?.kind !== 'folder'
+        ? 'journals'
+        : 'others',
+    )
     for (const path of others) put(path, undefined)
-    if (folders.length > 0 && source !== 'later') this.removeEmpty(revision, new Set(folders))
+    if (emptied.size > 0) this.removeEmpty(revision, emptied)
     for (const entry of entries) put(entry.path, entry)
     for (const path of journals) put(path, undefined)
-    if (source === 'after') for (const path of spared) this.spared.add(path)
     if (this.spared.size > 0) for (const { path } of entries) this.spared.delete(path)
     const mtimeMs = entries
       .filter(isFile)
@@ -141,14 +147,15 @@ export class LayeredFolder {
       this.earlier.set(order, { revision, mtimeMs })
   }
 
-  /** @returns whether the result was taken. */
-  private put(
+  /** @returns the new version of the path. */
+  private judge(
     layer: Layer,
     source: InputPolicy['source'],
     path: string,
     entry: Entry | undefined,
     database: 'replaced' | 'kept' | undefined,
-  ): boolean {
+    isInRewrittenFolder: boolean,
+  ): Entry | undefined | 'skip' {
     const [current, seen] = [this.at(path), layer.seen.get(path)]
     const isSince = (edits: ReadonlyMap<string, number>): boolean => (edits.get(path) ?? 0) > layer.order
     let merged: FileEntry | undefined
@@ -174,19 +181,23 @@ export class LayeredFolder {
       {
         target: 'input',
         source,
+        deletes: layer.deletes,
+        isInRewrittenFolder,
+        isResult: isFile(current) ? current.isResult === true : this.versions.has(path),
         holder: this.pinned.get(path) ?? (this.versions.has(path) ? 'other' : 'submission'),
         edit: isSince(this.rewritten) ? 'rewritten' : isSince(this.edited) ? 'appended' : undefined,
-        isSubmittedCode: source === 'later' && isCode(this.at(path, 0)),
+        isSubmittedCode: source === 'later' && isCode(this.at(path, 0), this.hasModes),
         buildsOnOthers: this.submitted.buildsOnOthers === true,
         changesFolder: () => layer.changesFolder(path, current),
       },
     )
-    if (action === 'skip') return false
+    if (source === 'after' && notices.includes('stayed') && !layer.deletes) this.spared.add(path)
+    if (action === 'skip') return action
     if (notices.includes('collision')) this.collisions.add(path)
     if (notices.includes('hiddenEdit')) this.hiddenEdits.add(path)
-    if ((source === 'after' || source === 'own') && entry?.kind !== 'folder') this.pinned.set(path, source)
-    this.set(layer.revision, path, entry && withKeptMode(merged ?? entry, current, seen))
-    return true
+    if ((source === 'after' || source === 'own') && (entry ?? current)?.kind !== 'folder')
+      this.pinned.set(path, source)
+    return entry && withKeptMode(merged ?? entry, current, seen)
   }
 
   /**

@@ -12,9 +12,10 @@ const KIND = { folder: 0, file: 1, link: 2 } as const
 const KIND_BITS = 3
 const EXECUTABLE = 4
 const FRESH = 8
-/** Version 0.2 ignores the flags `PRIVATE` and `OPTIONAL`. */
+/** Version 0.2 ignores the flags from here on, and versions before 0.6 ignore `RESULT`. */
 const PRIVATE = 16
 const OPTIONAL = 32
+const RESULT = 64
 const NUMBERS = 4
 
 const columnsSchema = z.strictObject({
@@ -73,7 +74,8 @@ function flagsOf(entry: Entry): number {
     flags |
     (entry.isExecutable ? EXECUTABLE : 0) |
     (entry.isFresh ? FRESH : 0) |
-    (entry.isOptional ? OPTIONAL : 0)
+    (entry.isOptional ? OPTIONAL : 0) |
+    (entry.isResult ? RESULT : 0)
   )
 }
 
@@ -143,6 +145,7 @@ export function decodeManifest(bytes: Uint8Array): Entry[] {
         ...privacy,
         ...mode,
         ...((flag & OPTIONAL) !== 0 && { isOptional: true }),
+        ...((flag & RESULT) !== 0 && { isResult: true }),
       })
   }
   if (word !== texts.length - 1 || value !== numbers.length)

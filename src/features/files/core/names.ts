@@ -30,16 +30,18 @@ export function findCollision(
   return undefined
 }
 
-/** Renames the second of two colliding paths with `conflictName`. The order of the entries is preserved. */
+/** Renames the second of two colliding paths with `conflictName`, and gives the `refused` names a portable form. The order of the entries is preserved. */
 export function renameCollidingEntries(
   entries: readonly Entry[],
   disk: NameSensitivity,
   label: string,
+  refused: ReadonlySet<string> = new Set(),
 ): readonly Entry[] {
-  if (disk.hasCases && disk.hasForms) return entries
+  if (disk.hasCases && disk.hasForms && refused.size === 0) return entries
   const [taken, prefixes] = [new Set<string>(), new Map([['', '']])]
   return entries.map((entry) => {
-    const [prefix, name] = [prefixes.get(parentOf(entry.path)), nameOf(entry.path)]
+    const [prefix, own] = [prefixes.get(parentOf(entry.path)), nameOf(entry.path)]
+    const name = refused.has(own) ? toPortableFileName(own) : own
     let path = prefix + name
     for (let count = 1; taken.has(foldName(path, disk)); count++)
       path = prefix + conflictName(name, label, count)
@@ -52,9 +54,14 @@ export function renameCollidingEntries(
 /** A file name length that Windows-formatted and encrypted disks also accept. */
 const SHORT_NAME_BYTES_MAX = 140
 
+const FORBIDDEN_BY_WINDOWS = /\p{Cc}|["*:<>?\\|]|[. ]$/gu
+
+export const isPortableFileName = (name: string): boolean =>
+  name.search(FORBIDDEN_BY_WINDOWS) === -1 && Buffer.byteLength(name) <= SHORT_NAME_BYTES_MAX
+
 /** Escapes and shortens a file name that the disk rejected. Characters that Windows forbids are percent-encoded. */
 export function toPortableFileName(name: string): string {
-  const escaped = name.replace(/\p{Cc}|["*:<>?\\|]|[. ]$/gu, (char) => {
+  const escaped = name.replace(FORBIDDEN_BY_WINDOWS, (char) => {
     const code = char.charCodeAt(0).toString(16).toUpperCase()
     return `%${code.padStart(2, '0')}`
   })

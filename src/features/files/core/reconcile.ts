@@ -1,6 +1,6 @@
 /**
  * Decides what happens to one path of a result, from three versions: the *base* that the command started with, the *local* one, and the
- * *result*. The user's folder and the input of a waiting task are its two policies. `docs/reference/files.md` has the same tables.
+ * *result*. The user's folder, the input of a waiting task and the copy of a server are its three policies. `docs/reference/files.md` has the same tables.
  * A fact that costs a read is a function, and is asked only if the decision depends on it.
  */
 import type { Outcome } from '../../../base/index.ts'
@@ -16,14 +16,14 @@ export interface Versions {
   readonly local: Kind | 'special' | undefined
   /** `undefined` if the command has deleted the path. */
   readonly result: Kind | undefined
-  /** For an SQLite journal: whether its database, a file of the same result, has taken its name. */
+  /** For an SQLite journal: whether its database, a file of the same result, has taken its name. At a server, `kept` means that it has changed the database. */
   readonly database: 'replaced' | 'kept' | undefined
   isLocalAsBase(): boolean
   relation(): ContentRelation
   /** Defined if both versions only append lines to the base. `addsLines`: to the result, or reorders them. `dropsLines`: both have the same new ones. */
   merge(): { readonly addsLines: boolean; readonly dropsLines: boolean } | undefined
   isDatabase(): boolean
-  /** The local database has rows in its write-ahead log that the command has not seen. */
+  /** The local database has a journal that the command has not seen. */
   hasUnseenJournal(): boolean
 }
 
@@ -37,15 +37,25 @@ export interface Versions {
  */
 export type Writer = 'user' | 'own' | 'lost_attempt' | 'seen' | 'unseen' | 'later' | 'same_task' | 'other'
 
-export interface HomePolicy {
+/** Why a deletion of the command may count. */
+interface DeletionPolicy {
+  /** The task has `--delete`. */
+  readonly deletes: boolean
+  /** The command has also written into the folder of this path, as a program does that replaces its output. */
+  readonly isInRewrittenFolder: boolean
+}
+
+export interface HomePolicy extends DeletionPolicy {
   readonly target: 'home'
   readonly writer: Writer
+  /** Displaced files leave the tree. Otherwise they stay beside the results, as with `--keep-beside`. */
+  readonly displaces: boolean
+  /** The command that wrote the local version has ended after this one. */
+  readonly isOlder: boolean
   /** No other machine may write there, as in `.git`. */
   readonly isForbidden: boolean
   /** The name is that of a file which populi or git reads. */
   readonly isConfig: boolean
-  /** The task has `--delete`. */
-  readonly deletes: boolean
   /** The local version came with `populi files --get`, which follows the command's deletions. */
   readonly isMirrored: boolean
   /** The local file is at least as long as the base. */
@@ -65,13 +75,17 @@ export interface HomePolicy {
   steers(): boolean
   /** The local file was not uploaded, and has not changed since the submission. */
   isLeftOut(): boolean
+  /** The local file has the size and time of the base but other stamps, as after a remount, and the content of the base is not at hand. */
+  resemblesBase(): boolean
+  /** The user has edited the path since the submission, and a later command has gone on from that. */
+  wasEdited(): boolean
   /** The result can stand in for the local file in later uploads. */
   mayDefer(): boolean
   /** Results may be written into the local folder, or through the local link. */
   mayEnter(): boolean
 }
 
-export interface InputPolicy {
+export interface InputPolicy extends DeletionPolicy {
   readonly target: 'input'
   /** The result comes from a task in `--after`, from the waiting task's own array, or from an earlier or later submission. */
   readonly source: 'after' | 'own' | 'earlier' | 'later'
@@ -80,29 +94,41 @@ export interface InputPolicy {
   /** The user's edit of the path between the two submissions. */
   readonly edit: 'appended' | 'rewritten' | undefined
   readonly isSubmittedCode: boolean
+  /** The local version is a result that the user has not edited. */
+  readonly isResult: boolean
   /** `false` for a task of version 0.4, whose running attempts must keep the inputs that they were given. */
   readonly buildsOnOthers: boolean
   /** The result is a folder that is new, or has a new mode. */
   changesFolder(): boolean
 }
 
+/** An update of a server replaces its code and keeps its data (ADR 0122). The result is the new upload, and the base the last one. */
+export interface ServerPolicy {
+  /** The path is in a folder of `--keep`. */
+  readonly isKept: boolean
+  /** The server has this version or has sent it, or the user has not changed it since the last upload. */
+  isKnown(): boolean
+}
+
 export type PathNotice = Outcome | 'collision' | 'hiddenEdit'
 
 export interface Decision {
   /**
-   * - `take`: the result takes the name, or the local version is deleted. `displace`: the same, and the local version gets another name.
+   * - `take`: the result takes the name, or the local version is deleted. `displace`: the same, and the local version is saved.
+   * - `save`: the local version stays, and the result is saved like a displaced file.
    * - `append`: the local version is the beginning of the result, and gets its rest.
    * - `merge`: the result gets the lines of both. `equal`: the local version stands in for it.
    * - `beside`: the result gets another name. `defer`: the same, until the local file is closed.
    * - `skip`: the local version stays, and the result is not written.
    */
-  readonly action: 'take' | 'append' | 'displace' | 'merge' | 'equal' | 'beside' | 'defer' | 'skip'
+  readonly action: 'take' | 'append' | 'displace' | 'save' | 'merge' | 'equal' | 'beside' | 'defer' | 'skip'
   readonly notices: readonly PathNotice[]
   readonly because?: 'steers' | 'unseen' | 'kind' | 'protected' | 'open' | undefined
 }
 
 export function reconcile(versions: Versions, policy: HomePolicy | InputPolicy): Decision {
   if (policy.target === 'input') return reconcileInput(versions, policy)
+  // A write there would let another machine run code here, or change what this node is.
   if (policy.isForbidden) return decide('skip', versions.result && 'refused')
   const ofKind = {
     folder: reconcileFolder,
@@ -111,7 +137,9 @@ export function reconcile(versions: Versions, policy: HomePolicy | InputPolicy):
     none: reconcileDeletion,
   }
   const decision = ofKind[versions.result ?? 'none'](versions, policy)
+  // Nobody would be told of anything else, and each poll would save another version.
   if (policy.isLive && decision.action !== 'take' && decision.action !== 'equal') return decide('skip')
+  // A program that follows a log keeps reading the old file when a new one takes its name.
   const mayAppend =
     policy.mayAppend && decision.action === 'take' && versions.result === 'file' && versions.local === 'file'
   return mayAppend && versions.relation() === 'beginning_of_result' ? decide('append') : decision
@@ -134,65 +162,122 @@ function hasSeenLocal(versions: Versions, { writer }: HomePolicy): boolean {
   return writer !== 'later' && writer !== 'unseen' && versions.isLocalAsBase()
 }
 
+const hasProbablySeenLocal = (home: HomePolicy): boolean =>
+  (home.writer === 'user' || home.writer === 'other') && home.resemblesBase()
+
 function reconcileFile(versions: Versions, home: HomePolicy): Decision {
   const { base, local, database } = versions
   const { writer } = home
+  // Nothing is in the way. Even a new file must not steer populi or git.
   if (local === undefined)
     return home.steers()
       ? conflict(versions, home)
       : decide('take', base === 'file' && database === undefined && 'recreated')
+  // SQLite would apply that journal to the new database.
   if (versions.hasUnseenJournal()) return conflict(versions, home)
   const isSeen = hasSeenLocal(versions, home)
   const isBlocked = (): boolean => home.isProtected || home.use() === 'writes'
   const stale = (): PathNotice | false => home.use() === 'reads' && 'stale'
+  // The command has overwritten this very version, as it would have here.
   if (isSeen && writer !== 'lost_attempt' && !isBlocked() && !home.steers()) return decide('take', stale())
   if (isPointer(versions) && isOfOtherTask(writer) && !home.steers()) return decide('take')
+  // Here, both would have appended to the same file.
   const merge = isSeen || writer === 'unseen' || isBlocked() ? undefined : versions.merge()
   const dropped = merge?.dropsLines && 'deduplicated'
   if (merge?.addsLines) return decide('merge', 'merged', dropped)
+  // Equal content is no conflict, unless a deferred version stands between the two.
   const relation = writer === 'unseen' ? 'other' : versions.relation()
   if (relation === 'same')
     return decide(
       'equal',
       dropped || (!isSeen && isOfOtherTask(writer) && home.mayCountTwice && 'deduplicated'),
     )
+  // The user has locked the file, or must look at the result before it takes effect.
   if (home.isProtected || home.steers()) return conflict(versions, home)
+  // The program's later writes would go to a file without a name.
   if (isBlocked())
     return isSeen && writer !== 'lost_attempt' && home.mayDefer()
       ? { ...decide('defer'), because: 'open' }
       : conflict(versions, home)
+  // The result has every byte of the local file. A file that is shorter than the base was cut on purpose.
   if (relation === 'beginning_of_result' && (isSeen || home.mayHaveGrown))
     return decide('take', dropped, stale())
+  // A lost attempt may have come further than this one.
   if (isSeen) return decide('displace', 'setAside', stale())
-  const mayDisplace = base === undefined && !home.isConfig && database === undefined && home.isLeftOut()
-  return mayDisplace && !versions.isDatabase()
-    ? decide('displace', 'displaced', stale())
-    : conflict(versions, home)
+  return displaceUnseen(versions, home, stale) ?? conflict(versions, home)
+}
+
+/** Here, the command would have overwritten a version that it has not seen. @returns `undefined` if that is an edit, or must stay for another reason. */
+function displaceUnseen(
+  versions: Versions,
+  home: HomePolicy,
+  stale: () => PathNotice | false,
+): Decision | undefined {
+  const { base, local, database } = versions
+  const { writer, displaces } = home
+  // Without its ignore file, a folder would upload what the user has excluded.
+  if (home.isConfig || database === 'kept') return undefined
+  const isOfDatabase = (): boolean => database !== undefined || versions.isDatabase()
+  // It is very likely the base, but nothing proves that.
+  if (hasProbablySeenLocal(home)) return decide('displace', 'displaced', stale())
+  // The command that ends last has the name. Two databases each have rows that the other lacks.
+  const isCollision = local === 'file' && (isOfOtherTask(writer) || writer === 'same_task')
+  if (displaces && isCollision) {
+    if (isOfDatabase() || home.wasEdited()) return undefined
+    return home.isOlder ? decide('save', 'collided') : decide('displace', 'collided', stale())
+  }
+  // It is the output of a trial, which the command was not given. Beside its successor, a database would lose its journals.
+  const isTrial = base === undefined && home.isLeftOut() && (displaces || !isOfDatabase())
+  return isTrial ? decide('displace', 'displaced', stale()) : undefined
 }
 
 function reconcileFolder(versions: Versions, home: HomePolicy): Decision {
   const { base, local } = versions
+  // The user has deleted it, and the command has put nothing into it.
   if (local === undefined && home.isOnlyTouched) return decide('skip')
+  // A folder under that name would hide the file from populi or git.
   if (home.isConfig) return conflict(versions, home)
   if (local === undefined) return decide('take', base === 'folder' && 'recreated')
+  // A file has the name, or a link that must not be followed.
   if (!home.mayEnter()) return conflict(versions, home)
+  // Two commands that have each taken the next free number now share a folder.
   return decide(
     'equal',
     base === undefined && isOfOtherTask(home.writer) && home.mayCountTwice && 'deduplicated',
   )
 }
 
+/** A journal must go with its old database. The files of an earlier output must go, or a reader of the folder would take them for a part of the new one. */
+const followsDeletion = ({ local, database }: Versions, policy: DeletionPolicy, isResult: boolean): boolean =>
+  policy.deletes ||
+  database === 'replaced' ||
+  (policy.isInRewrittenFolder && (isResult || local === 'folder'))
+
+/** `take` deletes a folder only if it is empty. */
 function reconcileDeletion(versions: Versions, home: HomePolicy): Decision {
   const { base, local, database } = versions
   const { writer } = home
-  // The list of deletions comes from another machine, which may name only what its command has had.
+  // The list of deletions comes from another machine, which may name only what its command has had. A database that stays needs its journal.
   if (database === 'kept' || (base === undefined && !isFetchedEarly(writer))) return decide('skip')
+  // `--get` mirrors the command's own files, such as checkpoints that it rotates.
   const isOwnRotation = base === undefined && writer === 'own' && home.isMirrored
-  const isWanted = (home.deletes || database === 'replaced' || isOwnRotation) && !home.isConfig
+  const isResult = base !== undefined && writer !== 'user'
+  const isWanted = (isOwnRotation || followsDeletion(versions, home, isResult)) && !home.isConfig
+  // No content is at stake.
   if (local === undefined || local === 'folder') return decide(isWanted ? 'take' : 'skip')
-  if (!isWanted || home.isProtected || !hasSeenLocal(versions, home) || home.use() === 'writes')
-    return decide('skip', 'stayed')
-  return writer === 'lost_attempt' ? decide('displace', 'setAside') : decide('take')
+  // Only `--delete` reaches the user's files, and not even that reaches one in use.
+  if (!isWanted || home.isProtected || home.use() === 'writes') return decide('skip', 'stayed')
+  // An edit outranks the deletion. A file that only looks unchanged is saved.
+  if (!hasSeenLocal(versions, home))
+    return home.displaces && hasProbablySeenLocal(home)
+      ? decide('displace', 'displaced')
+      : decide('skip', 'stayed')
+  // The attempt that has deleted it never had this version.
+  if (writer === 'lost_attempt') return decide('displace', 'setAside')
+  // Unless the user has asked for the deletion, the file can be restored.
+  return home.deletes || database === 'replaced' || isOwnRotation
+    ? decide('take')
+    : decide('displace', 'outdated')
 }
 
 function conflict({ base, local, result }: Versions, home: HomePolicy): Decision {
@@ -210,16 +295,29 @@ function conflict({ base, local, result }: Versions, home: HomePolicy): Decision
 }
 
 function reconcileInput(versions: Versions, input: InputPolicy): Decision {
-  const { local, result, database } = versions
+  const { base, local, result, database } = versions
   const { source, holder, edit } = input
   const isNamed = source === 'after' || source === 'own'
+  if (result === undefined) {
+    // The task has the deletions that the user's folder gets, and only of what the command has had.
+    const isResult = input.isResult && versions.isLocalAsBase()
+    if (database === undefined && (base === undefined || !followsDeletion(versions, input, isResult)))
+      return decide('skip', 'stayed')
+    // A folder goes if it is empty then. The task was submitted with it, so no later one takes it away.
+    if (local === 'folder') return decide(source === 'later' ? 'skip' : 'take')
+  }
   if (result === 'folder' && (local === undefined || local === 'folder')) {
+    // It only holds other results.
     if (!input.changesFolder()) return decide('skip')
+    // A later task may add a folder for its files, but not change the mode of a submitted one.
     if (source === 'later') return decide(local === undefined ? 'take' : 'skip')
     if (local === 'folder') return decide('take')
   }
+  // A journal belongs to one version of its database.
   if (!isNamed && database !== undefined) return decide(database === 'replaced' ? 'take' : 'skip')
+  // What was submitted is what runs.
   if (source === 'later' && input.isSubmittedCode) return decide('skip')
+  // Lines that both have appended all count, unless the user has begun the file anew since.
   if ((isNamed || edit !== 'rewritten') && versions.merge() !== undefined) return decide('merge')
   const hidesResult = source === 'after' ? holder === 'after' || holder === 'own' : holder !== 'submission'
   const collision = (): PathNotice | false =>
@@ -229,11 +327,13 @@ function reconcileInput(versions: Versions, input: InputPolicy): Decision {
     !versions.isLocalAsBase() &&
     versions.relation() !== 'same' &&
     'collision'
+  // The user has asked for these results, so they outrank even an edit.
   if (isNamed)
     return decide('take', collision(), edit && (local !== undefined || result === 'file') && 'hiddenEdit')
   if (input.buildsOnOthers && continuesInput(versions, input)) return decide('take')
+  // No stranger replaces what the task was submitted with or has asked for.
   if (source === 'later' || holder === 'after' || holder === 'own') return decide('skip')
-  // A folder that the user has deleted comes back, because the deletion did not cover later results.
+  // The user's edit came after that command. A folder that the user has deleted comes back, because the deletion did not cover later results.
   return edit && (result !== 'folder' || local !== undefined) ? decide('skip') : decide('take', collision())
 }
 
@@ -246,4 +346,26 @@ function continuesInput(versions: Versions, { holder, edit }: InputPolicy): bool
   if (local === 'folder' || !versions.isLocalAsBase() || versions.hasUnseenJournal()) return false
   if (local === undefined) return holder !== 'after' && edit === undefined
   return holder === 'own' || holder === 'other' || versions.isDatabase()
+}
+
+/** The new upload has not arrived yet, so its content cannot be compared. */
+export function reconcileServer(
+  versions: Omit<Versions, 'relation' | 'merge' | 'hasUnseenJournal'>,
+  server: ServerPolicy,
+): Decision {
+  const { local, result, database } = versions
+  // The user's journal belongs to another version of the database.
+  if (result !== undefined && database === 'kept') return decide('skip')
+  // A file that has left the upload goes, unless it is the server's.
+  if (result === undefined) return decide(versions.isLocalAsBase() && !server.isKept ? 'take' : 'skip')
+  // A folder holds the files of both.
+  if (result === 'folder' && (local ?? 'folder') === 'folder') return decide('take')
+  // The server has not touched it, so it is code.
+  if (versions.isLocalAsBase()) return decide('take')
+  // Only the server has changed it, so it is data.
+  if (server.isKnown()) return decide('skip')
+  // Trying the program at home changes its database there, which must not take the place of the real one.
+  if (result === 'file' && versions.isDatabase()) return decide('skip', 'refused')
+  // Both have changed it. The user's version is the one that was asked for.
+  return decide(local === undefined ? 'take' : 'displace')
 }

@@ -1,10 +1,13 @@
-/** Decides what an update does to each path in the copy of a server: the code is replaced, and the data stays (ADR 0122). */
+/** Takes the paths of a server's copy through `reconcile` when it is updated. */
 
 import { type FileVersion, isSameEntry, isSameVersion } from './comparison.ts'
-import { type Entry, isFile, isOptional, parentOf } from './entry.ts'
+import { type Entry, isAtOrBelow, isFile, isOptional, parentOf } from './entry.ts'
 import { findDatabaseOfJournal } from './file-types.ts'
+import { type Decision, reconcileServer } from './reconcile.ts'
 
 export interface ServerCopyFacts {
+  /** The paths of `--keep`. */
+  readonly keep: readonly string[]
   /** The entry of a path in the last upload. */
   uploaded(path: string): Entry | undefined
   found(path: string): Entry | undefined
@@ -15,36 +18,37 @@ export interface ServerCopyFacts {
   downloaded(path: string): readonly FileVersion[]
 }
 
-/**
- * `upload`: the path gets the user's version. `stay`: it stays as the server has left it. Where both have changed it, `move_aside`
- * renames the server's version first, and `refuse` leaves the user's at home.
- */
-type ServerPathDecision = 'upload' | 'stay' | 'move_aside' | 'refuse'
-
-/** @param wanted in walk order. @returns a decision for each entry. */
-export function planServerUpdate(wanted: readonly Entry[], facts: ServerCopyFacts): ServerPathDecision[] {
-  const replacedFolders = new Set<string>()
-  return wanted.map((entry) => {
-    const decision = replacedFolders.has(parentOf(entry.path)) ? 'stay' : decide(entry, facts)
-    if (entry.kind === 'folder' && decision === 'stay') replacedFolders.add(entry.path)
-    return decision
-  })
+/** @param wanted in walk order. @param dropped the paths of the last upload that this one lacks. @returns the decision for each path. */
+export function planServerUpdate(
+  wanted: readonly Entry[],
+  dropped: readonly string[],
+  facts: ServerCopyFacts,
+): Map<string, Decision> {
+  const plan = new Map(dropped.map((path) => [path, judge(path, undefined, facts)]))
+  for (const entry of wanted) {
+    const parent = plan.get(parentOf(entry.path))
+    plan.set(entry.path, parent?.action === 'skip' ? parent : judge(entry.path, entry, facts))
+  }
+  return plan
 }
 
-function decide(entry: Entry, facts: ServerCopyFacts): ServerPathDecision {
-  const { path } = entry
-  const found = facts.found(path)
-  const isOwnDatabase = (one: string | undefined): boolean =>
-    one !== undefined && facts.isWritten(one) && facts.isDatabase(one)
-  if (isOwnDatabase(findDatabaseOfJournal(path))) return 'stay'
-  if (entry.kind === 'folder' && (found?.kind ?? 'folder') === 'folder') return 'upload'
-  if (!facts.isWritten(path)) return 'upload'
-  const isKnown =
-    isOptional(entry) ||
-    [facts.uploaded(path), found].some((other) => isSameEntry(entry, other)) ||
-    (isFile(entry) && facts.downloaded(path).some((version) => isSameVersion(entry, version)))
-  if (isKnown) return 'stay'
-  // Trying the program at home changes its database there, which must not take the place of the real one.
-  if (isFile(entry) && isOwnDatabase(path)) return 'refuse'
-  return found === undefined ? 'upload' : 'move_aside'
+function judge(path: string, entry: Entry | undefined, facts: ServerCopyFacts): Decision {
+  const [uploaded, found, of] = [facts.uploaded(path), facts.found(path), findDatabaseOfJournal(path)]
+  return reconcileServer(
+    {
+      base: uploaded?.kind,
+      local: found?.kind,
+      result: entry?.kind,
+      database: of !== undefined && facts.isWritten(of) && facts.isDatabase(of) ? 'kept' : undefined,
+      isLocalAsBase: () => !facts.isWritten(path),
+      isDatabase: () => facts.isDatabase(path),
+    },
+    {
+      isKept: facts.keep.some((root) => isAtOrBelow(path, root)),
+      isKnown: () =>
+        [uploaded, found].some((other) => isSameEntry(entry, other)) ||
+        (isFile(entry) &&
+          (isOptional(entry) || facts.downloaded(path).some((version) => isSameVersion(entry, version)))),
+    },
+  )
 }

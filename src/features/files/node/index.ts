@@ -211,6 +211,8 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
         inputs
           ? client.call('copyInputs', { task, to })
           : home.copyResults(await host.control.as('node', CORE_CALLS).task(task), to),
+      restore: async ({ task, to }) =>
+        home.restoreDisplaced(await host.control.as('node', CORE_CALLS).task(task), to),
       results: (id, request) => results(submitter.find(taskId(id)), submitter.membersOf(taskId(id)), request),
     },
     taskFiles,

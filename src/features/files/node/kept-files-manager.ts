@@ -140,7 +140,7 @@ export class KeptFilesManager {
     return deleted === undefined ? view : { ...view, deleted }
   }
 
-  private viewOf({ copies, results, roomBytes, stored }: StoredFilesListing): StoredFilesView {
+  private viewOf({ copies, results, roomBytes, stored, displaced }: StoredFilesListing): StoredFilesView {
     const { clock, transport, peers } = this.init
     const since = (unixMs: number): number => Math.max(0, clock.wall() - unixMs)
     return {
@@ -161,6 +161,7 @@ export class KeptFilesManager {
       })),
       roomBytes,
       ...(stored?.files && { stored }),
+      ...(displaced?.files && { displaced }),
     }
   }
 }

@@ -381,6 +381,16 @@ export class SubmitterFiles implements ResultDownloadService {
     return copied
   }
 
+  /** @param to another folder than the task's. @throws CodedError `task.files_absent`, `files.nothing_displaced` */
+  async restoreDisplaced(task: TaskView, to: string | undefined): Promise<FilesOpResult<'copyResults'>> {
+    const { taskId, folder } = task
+    if (folder === undefined) throw new CodedError('task.files_absent', { taskId })
+    const request = { folder: folder.path, tasks: rangesOfTask(task), to: to ?? folder.path, restores: true }
+    const restored = await this.init.client.call('copyResults', request)
+    if (restored.files === 0) throw new CodedError('files.nothing_displaced', { taskId })
+    return restored
+  }
+
   /** The whole receipt of a task. For results that this machine has not logged, it is the abridged one of the task's record. */
   async readReceipt(task: TaskView): Promise<Receipt> {
     const { taskId, folder } = task
@@ -462,6 +472,7 @@ function originOf(
     task,
     attempts: { first: findFirstContinued(record, { number, peer }), last: number },
     partOf,
+    ...(record.demand.resources?.extra?.['keep_beside'] === true && { keepsBeside: true }),
     ...(uploadedFolderOf(work)?.shared && record.partOf && { sharedBy: record.partOf }),
     ...(folder?.snapshot && { poolCopy: `${uploadedFolderOf(work)?.shared ?? task} ${node}` }),
     // A restarted group must not see the results of its previous round, unless it uses checkpoints.

@@ -87,7 +87,7 @@ interface Attempt {
   /** Its submitter is no admin, and may read only inside the copy. */
   readonly isConfined: boolean
   readonly checkpoint: string | undefined
-  copy?: Pick<SyncedWorkspace, 'folder' | 'git' | 'keep' | 'copies'>
+  copy?: Pick<SyncedWorkspace, 'folder' | 'git' | 'keep' | 'copies' | 'remembered'>
   stopSaving?: StopTimer
   /** Set while the next task of its folder has to wait for its results. */
   collecting?: Promise<unknown>
@@ -280,6 +280,7 @@ export class WorkerFiles implements TaskFiles {
       keptMs: end.cause === 'cancelled' ? LIMITS.cancelledResultsKeptMs : LIMITS.resultsKeptMs,
       hasExited: hasExitedItself(end),
       hasCheckpoints: below !== undefined,
+      origin: record.work && uploadedFolderOf(record.work)?.origin,
       saving: below === undefined || termUnixMs === undefined ? undefined : { below, termUnixMs },
       // The node has lost sight of the command, as after a power cut.
       isInterrupted: copy === undefined,
@@ -464,7 +465,7 @@ export class WorkerFiles implements TaskFiles {
       return { ...copy, notices: [...warnings, ...(copy.notices ?? []), ...recent] }
     })
     // git obeys the settings in a repository, so it must not run in that of a guest.
-    if (filled.git && !this.init.isGuest(record.submitter) && existsSync(join(filled.folder, '.git/HEAD')))
+    if (!this.init.isGuest(record.submitter) && existsSync(join(filled.folder, '.git/HEAD')))
       await client.call('recordRefs', { execution: results })
     this.runIn(record, filled)
     return filled.notices ?? []
@@ -483,9 +484,16 @@ export class WorkerFiles implements TaskFiles {
   /** The copy of a task that has one, all copies of the same folder, and the paths that stay on this machine. */
   describe(
     record: OfferRecord,
-  ): { copy: string; copies: readonly string[]; keep: readonly string[] } | undefined {
-    const { folder: copy, copies, keep = [] } = this.attempts.get(executionIdOf(record))?.copy ?? {}
-    return copy === undefined ? undefined : { copy, copies: copies ?? [copy], keep }
+  ):
+    | { copy: string; copies: readonly string[]; keep: readonly string[]; mentioned: readonly string[] }
+    | undefined {
+    const {
+      folder: copy,
+      copies,
+      keep = [],
+      remembered = [],
+    } = this.attempts.get(executionIdOf(record))?.copy ?? {}
+    return copy === undefined ? undefined : { copy, copies: copies ?? [copy], keep, mentioned: remembered }
   }
 
   /** Reserves one copy for the task's next `bring`. @returns false while a task has it whose copy this one does not share. */

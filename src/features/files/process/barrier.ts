@@ -8,7 +8,7 @@ import { type Stats, statSync, utimesSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { LIMITS, tryOrUndefined } from '../../../base/index.ts'
 import { syncPath } from '../../../os/index.ts'
-import { loadDiskSync } from '../../../os/native/index.ts'
+import { loadDiskSync, loadSyncWithoutFlush } from '../../../os/native/index.ts'
 import { ancestorFoldersOf, isAtOrBelow } from '../core/index.ts'
 import { endsInZeros } from './damage.ts'
 import { statIfExists, systemErrorCode, toWriteError, unlessMissing } from './disk.ts'
@@ -19,6 +19,7 @@ const SEAL_SECONDS = 1_000_000_000
 export const isSealed = (stats: Stats | undefined): boolean => stats?.mtimeMs === SEAL_SECONDS * 1000
 
 export const syncDisk = loadDiskSync()
+const syncWithoutFlush = loadSyncWithoutFlush()
 
 export class WriteBarrier {
   private batch = new Set<string>()
@@ -114,18 +115,25 @@ async function syncAll(paths: readonly string[]): Promise<void> {
 async function syncOnOneDisk(paths: readonly string[]): Promise<void> {
   if (paths.length > LIMITS.singleSyncsMax && (await syncDisk(paths[0] ?? ''))) return
   const queue = paths.values()
+  const unflushed: string[] = []
   const work = async (): Promise<void> => {
-    for (const path of queue) await syncIfExists(path)
+    for (const path of queue)
+      if (syncWithoutFlush && (await syncWithoutFlush(path))) unflushed.push(path)
+      else await syncIfExists(path)
   }
   await Promise.all(Array.from({ length: LIMITS.concurrentSyncsMax }, work))
+  for (const path of unflushed) if (await syncIfExists(path)) return
 }
 
-async function syncIfExists(path: string): Promise<void> {
+/** @returns whether the path was synced. */
+async function syncIfExists(path: string): Promise<boolean> {
   try {
     await syncPath(path)
+    return true
   } catch (cause) {
     // A running command may delete a file, or make it unreadable.
     if (systemErrorCode(cause) === 'EACCES') await syncDisk(dirname(path))
     else if (!['ENOENT', 'ENOTDIR'].includes(systemErrorCode(cause))) throw toWriteError(cause, path)
+    return false
   }
 }

@@ -1,6 +1,8 @@
-import { constants, copyFileSync, statSync } from 'node:fs'
+import { constants, copyFileSync, lstatSync, readlinkSync, rmSync, statSync, utimesSync } from 'node:fs'
 import { copyFile, open } from 'node:fs/promises'
 import { KiB, MiB } from '../../../base/index.ts'
+import { syncPathSync } from '../../../os/index.ts'
+import { makeLink } from './disk.ts'
 
 const BLOCK_BYTES = 512
 const ZEROS = Buffer.alloc(64 * KiB)
@@ -30,4 +32,14 @@ export async function copyWithHoles(from: string, to: string, bytes: number): Pr
       }
     await target.truncate(position)
   }
+}
+
+/** Copies a file or link to another disk with its time, and syncs the content. */
+export function copyDurably(from: string, to: string): void {
+  const stats = lstatSync(from)
+  rmSync(to, { force: true })
+  if (stats.isSymbolicLink()) return makeLink(readlinkSync(from), to, stats.mtimeMs)
+  copyFileSync(from, to)
+  utimesSync(to, stats.mtime, stats.mtime)
+  syncPathSync(to)
 }

@@ -2,9 +2,10 @@
 
 import { relative } from 'node:path'
 import { filesOpenForWriting, listBoundPaths, type WriteModeByPath } from '../../../os/index.ts'
-import { type FileUse, loadFileUseProbe } from '../../../os/native/index.ts'
+import { type FileUse, loadFileUseProbe, loadLockProbe } from '../../../os/native/index.ts'
 
 const probe = loadFileUseProbe()
+const isLocked = loadLockProbe()
 
 export class OpenFiles {
   private readonly folder: string
@@ -27,6 +28,6 @@ export class OpenFiles {
     const use = probe(location)
     if (use !== undefined) return use
     this.listed ??= filesOpenForWriting(this.folder)
-    return this.listed.has(location) ? 'writes' : 'none'
+    return this.listed.has(location) || isLocked(location) ? 'writes' : 'none'
   }
 }

@@ -31,7 +31,7 @@ import {
 } from './operations.ts'
 import { Downloads } from './placing/downloads.ts'
 import { downloadLiveFiles } from './placing/live-files.ts'
-import { copyStoredInputs, copyStoredResults } from './placing/stored-results.ts'
+import { copyStoredInputs, copyStoredResults, restoreDisplaced } from './placing/stored-results.ts'
 import { Checkpoints, listSettledCheckpoints } from './store/checkpoints.ts'
 import { compareInputs } from './store/input-differences.ts'
 import { nextPendingResultTree, receiveSnapshot } from './store/keeper-store.ts'
@@ -125,7 +125,7 @@ export class FilesOperationRunner {
     bringLive: (request, running) => downloadLiveFiles(this.downloads, request, running),
     restoreRecent: (request) => this.copies.restoreRecent(request),
     placeCheckpoints: (request) => this.downloads.placeCheckpoints(request),
-    copyResults: (request) => copyStoredResults(this.store, request),
+    copyResults: (request) => (request.restores ? restoreDisplaced : copyStoredResults)(this.store, request),
     copyInputs: (request) => copyStoredInputs(this.store, request),
     readSubmission: ({ task }) => {
       const found = this.store.submissions.find(task)
@@ -331,6 +331,7 @@ export class FilesOperationRunner {
     return {
       ...kept,
       results: kept.results.filter(hasFiles),
+      displaced: { path: this.store.displaced.root, ...(await sizeOnDisk(this.store.displaced.root)) },
       stored: { files: stored.length, bytes: Math.round(stored.reduce((sum, { bytes }) => sum + bytes, 0)) },
     }
   }

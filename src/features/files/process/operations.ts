@@ -98,7 +98,7 @@ const paths = z.array(z.string())
 const notices = z.array(z.strictObject({ code: z.string(), text: z.string() }))
 const warnings = { warnings: paths.optional(), warningCodes: paths.optional() }
 
-/** A path that a command created, and that stays on the worker instead of being downloaded. With `hard_link` and `mode`, only that property stays. A `recent` checkpoint comes only with the other results. A `foreign` folder is downloaded, but cannot be deleted. */
+/** A path that a command created, and that stays on the worker instead of being downloaded. With `hard_link` and `mode`, only that property stays. A `recent` checkpoint comes only with the other results. A `foreign` folder is downloaded, but cannot be deleted. The last three are results that need a word: a whole repository, the large files of new commits, and a file that names the copy. */
 export const pathLeftOnWorkerSchema = z.strictObject({
   path: z.string(),
   because: z.enum([
@@ -113,6 +113,9 @@ export const pathLeftOnWorkerSchema = z.strictObject({
     'mode',
     'recent',
     'git_failed',
+    'unbundled',
+    'lfs',
+    'names_copy',
   ]),
 })
 export type PathLeftOnWorker = z.infer<typeof pathLeftOnWorkerSchema>
@@ -129,6 +132,8 @@ const homeRequest = {
   folder: z.string(),
   /** The origin label used in the names of conflict files, such as `attic-98`. */
   label: z.string(),
+  /** The task has `--keep-beside`. */
+  keepsBeside: z.boolean().optional(),
   /** The name of the worker that produced the results. */
   node: z.string().optional(),
 }
@@ -136,8 +141,8 @@ const homeRequest = {
 /** The answer does not wait for the disk, because nothing is acknowledged yet. */
 const syncsLater = z.boolean().optional()
 
-/** All copies of a folder, and the paths that stay in them. */
-const neighbours = { copies: paths.optional(), keep: paths.optional() }
+/** All copies of a folder, the paths that stay in them, and those of its own paths that its results name. */
+const neighbours = { copies: paths.optional(), keep: paths.optional(), remembered: paths.optional() }
 const idRanges = z.array(z.tuple([z.number(), z.number()]))
 const size = { files: count, bytes: count }
 
@@ -170,6 +175,7 @@ const keptSchema = z.strictObject({
     }),
   ),
   stored: z.strictObject(size).optional(),
+  displaced: z.strictObject({ ...size, path: z.string() }).optional(),
   disk: z.strictObject({ totalBytes: count, freeBytes: count }),
   /** The free space for more files. Copies that can be evicted count as free. */
   roomBytes: count,
@@ -388,6 +394,8 @@ export const FILES_PROCESS_OPERATIONS = {
       hasCheckpoints: z.boolean().optional(),
       /** The machine may have lost its power while the command ran. */
       isInterrupted: z.boolean().optional(),
+      /** The folder's path at its user. With it, the results are searched for the paths of the folder. */
+      origin: z.string().optional(),
       /** Only a setup has run, ahead of its task. Nobody takes its results. */
       isEarlySetup: z.boolean().optional(),
       /** The checkpoint folder of a command that ended after TERM and needed no KILL. */
@@ -443,8 +451,14 @@ export const FILES_PROCESS_OPERATIONS = {
   },
   /** Copies the stored results of the tasks into `to`. `missing` names files that the store no longer has. */
   copyResults: {
-    request: z.strictObject({ folder: z.string(), tasks: idRanges, to: z.string() }),
-    result: z.strictObject({ files: count, bytes: count, beside: paths, missing: paths }),
+    request: z.strictObject({
+      folder: z.string(),
+      tasks: idRanges,
+      to: z.string(),
+      /** Restores the files that the results have displaced instead. */
+      restores: z.boolean().optional(),
+    }),
+    result: z.strictObject({ ...size, beside: paths, missing: paths, displaced: paths.optional() }),
   },
   copyInputs: {
     request: z.strictObject({ task: z.string(), to: z.string() }),

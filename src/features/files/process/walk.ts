@@ -1,7 +1,7 @@
 import { constants, lstatSync, readdirSync, readlinkSync, type Stats, statSync } from 'node:fs'
 import { posix } from 'node:path'
 import { checkLimit, LIMITS, tryOrUndefined } from '../../../base/index.ts'
-import { type Entry, type FileEntry, linkStaysInside, toModeField } from '../core/index.ts'
+import { type Entry, type FileEntry, foldInode, linkStaysInside, toModeField } from '../core/index.ts'
 import { wrapReadErrors } from './disk.ts'
 
 const { S_IFDIR, S_IFLNK, S_IFMT, S_IFREG, S_IXUSR } = constants
@@ -68,7 +68,7 @@ export const fileEntry = (stats: Stats, path: string, beganMs: number): FileEntr
   size: stats.size,
   mtimeMs: stats.mtimeMs,
   ctimeMs: stats.ctimeMs,
-  ino: stats.ino,
+  ino: foldInode(stats.ino),
   ...(isPrivate(stats.mode) && { isPrivate: true }),
   ...toModeField('file', stats.mode),
 })

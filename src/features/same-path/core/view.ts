@@ -6,14 +6,23 @@ export interface PathFacts {
   readonly copy: string
   /** The paths that an editable install or a build folder leads to: the origin, or copies of the folder. */
   readonly remembered: readonly string[]
+  /** The paths of the folder that earlier results name. Most programs never follow them, so they are worth a mount and nothing more. */
+  readonly mentioned: readonly string[]
   /** `required`: the result is wrong without the origin's path. `preferred`: it may be. */
   readonly originNeed: 'required' | 'preferred' | undefined
 }
 
 /** The path at which the command has to start, or `undefined` if its copy serves as it is. */
-export function chooseRoot({ origin, copy, remembered, originNeed }: PathFacts): string | undefined {
+export function chooseRoot({
+  origin,
+  copy,
+  remembered,
+  mentioned,
+  originNeed,
+}: PathFacts): string | undefined {
   if (originNeed !== undefined || remembered.includes(origin)) return origin
-  return remembered.find((path) => path !== copy)
+  const isOther = (path: string): boolean => path !== copy
+  return remembered.find(isOther) ?? (mentioned.includes(origin) ? origin : mentioned.find(isOther))
 }
 
 /** The plan for a command that cannot have a mount: it runs where it is, waits for the copy that is remembered, or is refused. */

@@ -11,6 +11,9 @@ import { namesPath, type PathFacts } from '../core/view.ts'
 
 export interface Place {
   readonly origin: string
+  /** The user's other spelling of `origin`. */
+  readonly alias: string | undefined
+  readonly mentioned: readonly string[]
   readonly copy: string
   /** All copies of the folder on this machine, the first one first. */
   readonly copies: readonly string[]
@@ -29,7 +32,7 @@ export async function readPathFacts(
   place: Place,
   isTyped: boolean,
 ): Promise<PathFacts> {
-  const { origin, copy, copies, searchPath } = place
+  const { origin, alias = origin, copy, copies, searchPath } = place
   const caches = [
     ...listBuildFolders(copy).map(({ cache }) => join(copy, cache)),
     ...listMissingBuilds(place).map(({ from, cache }) => join(from, cache)),
@@ -41,17 +44,56 @@ export async function readPathFacts(
   const remembered = [origin, ...copies].filter((path) => texts.some((text) => namesPath(text, path)))
   const installs = searchPath !== undefined && PROJECT_TOOLS.editableInstall.test(commandText(command))
   // A path that exists here may be meant as it is, as on a shared home folder.
-  const isNamed = namesPath(commandText(command), origin) && (searchPath === undefined || !existsSync(origin))
+  const isNamed = [origin, alias].some(
+    (path) => namesPath(commandText(command), path) && (searchPath === undefined || !existsSync(path)),
+  )
+  const mentioned = place.mentioned.filter((path) => path !== copy)
   return {
     origin,
     copy,
     // Two tasks that install at the same time must agree on one path.
     remembered: remembered.length === 0 && installs ? copies.slice(0, 1) : remembered,
+    mentioned:
+      mentioned.length > 0 && searchPath !== undefined && (await mayNeedSetuid(command, place))
+        ? []
+        : mentioned,
     originNeed: isNamed
       ? 'required'
       : (need ?? ((await hasEnvironmentOf(origin, copy)) ? 'preferred' : undefined)),
   }
 }
+
+/** Whether the command, or a script that it leads to by name, names a program that fails under a mount. */
+async function mayNeedSetuid(command: Command, { copy, searchPath = '' }: Place): Promise<boolean> {
+  const start = join(copy, command.files?.inside ?? '')
+  const programs = new Set(await listNames(PROJECT_TOOLS.snapFolder))
+  const ownFolders = searchPath.split(':').filter((folder) => /^\/(home|root|opt|usr\/local)\//.test(folder))
+  const [texts, tried] = [[{ text: commandText(command), folder: start }], new Set<string>()]
+  for (const { text, folder } of texts) {
+    const words = listWords(withoutComments(text)).map((word) => word.replace(/^~\//, `${homedir()}/`))
+    if (PROJECT_TOOLS.setuidPrograms.test(withoutComments(text)) || words.some((word) => programs.has(word)))
+      return true
+    const names = words.flatMap((word) => [
+      word,
+      basename(word),
+      ...(PROJECT_TOOLS.scriptsOfRunners.get(word) ?? [`${word}.py`]),
+    ])
+    const paths = [
+      ...names.flatMap((name) => [resolve(start, name), resolve(folder, name)]),
+      ...(texts.length === 1 ? words.flatMap((word) => ownFolders.map((one) => join(one, word))) : []),
+    ].filter(
+      (path) => !tried.has(path) && tried.add(path).size <= LIMITS.followedNamesMax && existsSync(path),
+    )
+    for (const path of paths) {
+      const found = await readSmallFile(path)
+      const isScript = found.startsWith('#!') || (path.startsWith(`${copy}/`) && !found.includes('\0'))
+      if (isScript) texts.push({ text: found, folder: dirname(path) })
+    }
+  }
+  return false
+}
+
+const withoutComments = (text: string): string => text.replace(/(^|\s)#.*$/gm, '')
 
 /** A virtual environment that was made under the origin's path activates nothing at another. */
 async function hasEnvironmentOf(origin: string, copy: string): Promise<boolean> {
@@ -87,8 +129,9 @@ export async function readProgram(command: Command, copy: string): Promise<strin
 /** Whether the program names an SQLite database that its copy has. */
 export function usesDatabase(command: Command, program: string, copy: string): boolean {
   const { databaseUrl, trackerName, trackerDatabase } = PROJECT_TOOLS
-  const named = Array.from(program.matchAll(databaseUrl), ([, path = '']) => path)
-  const paths = trackerName.test(program) && !hasTrackerServer(command) ? [...named, trackerDatabase] : named
+  const code = withoutComments(program)
+  const named = Array.from(code.matchAll(databaseUrl), ([, path = '']) => path)
+  const paths = trackerName.test(code) && !hasTrackerServer(command) ? [...named, trackerDatabase] : named
   return paths.some(
     (path) => !path.includes('..') && existsSync(join(copy, command.files?.inside ?? '', path)),
   )
@@ -105,7 +148,7 @@ async function findTrackerNeed(
 ): Promise<PathFacts['originNeed']> {
   const { trackerName, trackerStores, dependencyFiles, setuidPrograms } = PROJECT_TOOLS
   if (hasTrackerServer(command)) return undefined
-  if (trackerName.test(program)) return 'required'
+  if (trackerName.test(withoutComments(program))) return 'required'
   const names = await listNames(copy)
   if (trackerStores.some((name) => names.includes(name)))
     return setuidPrograms.test(commandText(command)) ? 'preferred' : 'required'

@@ -7,17 +7,19 @@ import {
   CodedError,
   type ExecutionId,
   isServer,
+  needsMount,
   notice,
   PROJECT_TOOLS,
   present,
 } from '../../../base/index.ts'
+import type { RunRequest } from '../../../node/control/index.ts'
 import { executionIdOf, type FeatureParts, type Host, type TaskFiles } from '../../../node/index.ts'
 import { type Command, commandOf, type OfferRecord } from '../../../task/index.ts'
-import { filesFeature, type WorkerCopies } from '../../files/index.ts'
+import { areOverlapping, filesFeature, type WorkerCopies } from '../../files/index.ts'
 import { chooseRoot, findForbiddenCover, namesPath, planWithoutMount } from '../core/view.ts'
 import { copyMissingBuilds } from './builds.ts'
 import { commandText, type Place, readPathFacts, readProgram, usesDatabase } from './facts.ts'
-import { CopyMounts, type MountBlocker, resolveMountPoint } from './mounts.ts'
+import { CopyMounts, type MountBlocker, readMountSettings, resolveMountPoint } from './mounts.ts'
 import { DatabaseUsers, WaitingLines } from './turns.ts'
 
 interface View {
@@ -37,8 +39,44 @@ interface Turn {
   readonly take: () => boolean | Promise<boolean>
 }
 
+const MOUNT_SETTINGS_POLL_MS = 10_000
+
+const describeBlocker = ({ cause, hint }: MountBlocker): string => `${cause}; ${hint}`
+
 export function create(host: Host): FeatureParts {
-  return { handlers: {}, wrapTaskFiles: (files) => new SamePathFiles(host, files).buildTaskFiles() }
+  const mounts = new CopyMounts(join(host.dataDir, 'files'))
+  return {
+    handlers: {},
+    wrapTaskFiles: (files) => new SamePathFiles(host, files, mounts).buildTaskFiles(),
+    admit: (request) => requireMount(host, request),
+    start: () => watchMounts(host, mounts),
+    recordFields: () => (mounts.blocker ? { no_mount: describeBlocker(mounts.blocker) } : {}),
+  }
+}
+
+/** @throws CodedError `files.no_same_path` if the task names a machine that cannot give it its path. */
+function requireMount({ node }: Host, request: RunRequest): RunRequest {
+  const { on, folder, demand } = request
+  const cause = node.membership.members().find(({ nodeId }) => nodeId === on)?.record?.no_mount
+  if (on === undefined || !cause || !folder || !needsMount(demand?.resources)) return request
+  throw new CodedError('files.no_same_path', { node: on, path: folder.origin ?? folder.path, cause })
+}
+
+/** A failed trial is repeated only after a change, because AppArmor logs each. The cure takes two steps, so it is then repeated twice. */
+async function watchMounts({ config, scheduler, node, onStop }: Host, mounts: CopyMounts): Promise<void> {
+  if (config.runsNoCommands || (await mounts.findBlocker()) === undefined) return
+  node.membership.refreshRecord()
+  let earlier = [readMountSettings(), readMountSettings()]
+  const poll = async (): Promise<void> => {
+    const now = readMountSettings()
+    if (earlier.some((one) => one !== now)) await mounts.findBlocker()
+    earlier = [...earlier.slice(1), now]
+    if (mounts.blocker !== undefined) return
+    stop()
+    node.membership.refreshRecord()
+  }
+  const stop = scheduler.every(MOUNT_SETTINGS_POLL_MS, () => void poll())
+  onStop(stop)
 }
 
 class SamePathFiles {
@@ -50,12 +88,12 @@ class SamePathFiles {
   private readonly lines: WaitingLines
   private readonly databases = new DatabaseUsers()
 
-  constructor(host: Host, files: TaskFiles) {
+  constructor(host: Host, files: TaskFiles, mounts: CopyMounts) {
     this.host = host
     this.files = files
     this.copies = present(host.use(filesFeature), 'the feature files').workerCopies
     this.lines = new WaitingLines(host.scheduler)
-    this.mounts = new CopyMounts(join(host.dataDir, 'files'))
+    this.mounts = mounts
   }
 
   buildTaskFiles(): Partial<TaskFiles> {
@@ -112,7 +150,16 @@ class SamePathFiles {
       return { reason: 'database_in_use', key, take: () => this.databases.enter(execution, key, group) }
     const isGuest = host.hooks.one('guests')?.list().includes(record.submitter) === true
     const isConfined = isGuest || record.resources?.image !== undefined
-    const place: Place = { ...own, origin, searchPath: isConfined ? undefined : await this.readSearchPath() }
+    const alias =
+      command.files?.alias && !this.checkOrigin(command.files.alias, isConfined)
+        ? command.files.alias
+        : undefined
+    const place: Place = {
+      ...own,
+      origin,
+      alias,
+      searchPath: isConfined ? undefined : await this.readSearchPath(),
+    }
     const facts = await readPathFacts(
       command,
       program,
@@ -129,7 +176,11 @@ class SamePathFiles {
       if (plan !== 'refuse' && plan.copy === own.copy) return undefined
       if (plan !== 'refuse' && mayWait)
         return { reason: 'copy_in_use', key: plan.copy, take: () => this.copies.claim(record, plan.copy) }
-      throw new CodedError('files.no_same_path', { node: host.identity.nodeId, path: root, ...blocker })
+      throw new CodedError('files.no_same_path', {
+        node: host.identity.nodeId,
+        path: root,
+        cause: describeBlocker(blocker),
+      })
     }
     // A guest could swap a folder of its other copy for a link while that is read. Without a build folder, the build tool says so itself.
     if (!isGuest)
@@ -137,8 +188,12 @@ class SamePathFiles {
         host.logger.warn({ err }, 'a build folder could not be copied'),
       )
     const others = own.copies.filter((one) => one !== root && one !== own.copy)
-    const release = isConfined ? () => undefined : mounts.makeMountPoint(root)
-    this.views.set(execution, { copy: own.copy, root, others, isConfined, release })
+    const aliases = root === origin && alias !== undefined && !areOverlapping(alias, origin) ? [alias] : []
+    const releases = isConfined ? [] : [root, ...aliases].map((path) => mounts.makeMountPoint(path))
+    const release = (): void => {
+      for (const one of releases) one()
+    }
+    this.views.set(execution, { copy: own.copy, root, others: [...aliases, ...others], isConfined, release })
     return undefined
   }
 
@@ -177,7 +232,9 @@ class SamePathFiles {
       ...(command.env['POPULI_SETUP_FOLDER'] === copy && { POPULI_SETUP_FOLDER: root }),
     }
     if (isConfined) return { ...command, cwd, env }
-    const wrapper = this.mounts.wrap(copy, root, others.filter(existsSync), cwd)
+    // Another copy may have been evicted since.
+    const paths = others.filter((path) => !path.startsWith(this.host.dataDir) || existsSync(path))
+    const wrapper = this.mounts.wrap(copy, [root, ...paths], cwd)
     return {
       ...command,
       argv: [...wrapper, ...argv],
@@ -191,7 +248,11 @@ class SamePathFiles {
     const origin = command?.files?.origin
     const isMounted = this.views.get(executionIdOf(record))?.root === origin
     return command && origin && !isMounted && namesPath(command.argv.join(' '), origin)
-      ? notice('files.other_folder', { path: origin, node: identity.nodeId }).map(({ text }) => text)
+      ? notice('files.other_folder', {
+          subject: 'the command',
+          place: `${origin}, which on ${identity.nodeId} is another folder than its copy`,
+          effect: 'it is the copy',
+        }).map(({ text }) => text)
       : []
   }
 

@@ -4,16 +4,20 @@ import { execFile } from 'node:child_process'
 import {
   accessSync,
   constants,
-  cpSync,
   existsSync,
+  globSync,
   mkdirSync,
   readdirSync,
+  readFileSync,
   readlinkSync,
   realpathSync,
   rmdirSync,
+  statSync,
+  writeFileSync,
 } from 'node:fs'
-import { dirname, join, relative } from 'node:path'
+import { dirname, join, relative, resolve } from 'node:path'
 import { BUBBLEWRAP_HINTS, LIMITS, PROJECT_TOOLS, tryOrUndefined } from '../../../base/index.ts'
+import { readUserNamespaceSettings } from '../../../os/index.ts'
 
 /** bubblewrap stays as the command's parent, and must outlive a signal to their group while the command saves its work. */
 const SIGNALS = 'HUP,INT,QUIT,TERM,USR1,USR2'
@@ -35,9 +39,24 @@ export function resolveMountPoint(path: string): string {
   return join(existing, missing)
 }
 
+function findBubblewrap(): string | undefined {
+  const folders = (process.env['PATH'] ?? '').split(':').filter((folder) => folder.startsWith('/'))
+  return folders.map((folder) => join(folder, 'bwrap')).find(existsSync)
+}
+
+/** Changes when somebody has installed bubblewrap, or has allowed it user namespaces. */
+export const readMountSettings = (): string =>
+  [
+    findBubblewrap(),
+    tryOrUndefined(() => statSync('/etc/apparmor.d').mtimeMs),
+    ...readUserNamespaceSettings(),
+  ].join()
+
 export class CopyMounts {
   private readonly stateFolder: string
   private bwrap: string | undefined
+  /** What the last trial has found. */
+  blocker: MountBlocker | undefined
   /** The empty folders that were made as mount points, each with the number of commands that use it. */
   private readonly made = new Map<string, number>()
 
@@ -47,10 +66,14 @@ export class CopyMounts {
 
   /** Tries a mount, until one has worked. */
   async findBlocker(): Promise<MountBlocker | undefined> {
+    this.blocker = await this.tryMount()
+    return this.blocker
+  }
+
+  private async tryMount(): Promise<MountBlocker | undefined> {
     if (this.bwrap !== undefined) return undefined
     if (process.platform !== 'linux') return { cause: 'only Linux can do that', hint: 'use another machine' }
-    const folders = (process.env['PATH'] ?? '').split(':').filter((folder) => folder.startsWith('/'))
-    const bwrap = folders.map((folder) => join(folder, 'bwrap')).find(existsSync)
+    const bwrap = findBubblewrap()
     if (bwrap === undefined) return { cause: 'bubblewrap is not installed', hint: BUBBLEWRAP_HINTS.install }
     const [program, ...rest] = buildLauncher(bwrap, ['--dev-bind', '/', '/'])
     const said = await new Promise<string | undefined>((done) => {
@@ -92,46 +115,54 @@ export class CopyMounts {
     }
   }
 
-  /** The words before a command that sees `copy` at `root` and at the `others`, which exist. Call `findBlocker` first. */
-  wrap(copy: string, root: string, others: readonly string[], cwd: string): [string, ...string[]] {
-    const { existing, missing } = splitAtExisting(root)
-    // A folder that this account cannot write is rebuilt with one more entry, and is read-only again afterwards.
-    const isRebuilt = missing !== ''
-    const entries = isRebuilt
-      ? (tryOrUndefined(() => readdirSync(existing, { withFileTypes: true })) ?? [])
-      : []
-    const options = [
-      isRebuilt && existing === '/'
-        ? []
-        : ['--dev-bind', '/', '/', ...(isRebuilt ? ['--tmpfs', existing] : [])],
-      ...entries.map((entry) => {
-        const path = join(existing, entry.name)
+  /** The words before a command that sees `copy` at each of the `paths`. Call `findBlocker` first. */
+  wrap(copy: string, paths: readonly string[], cwd: string): [string, ...string[]] {
+    const points = paths.map(splitAtExisting)
+    // A folder that this account cannot write is rebuilt with more entries, and is read-only again afterwards.
+    const rebuilt = [...new Set(points.flatMap(({ existing, missing }) => (missing ? existing : [])))].sort()
+    const rebuild = (folder: string): string[] => [
+      ...(folder === '/' ? [] : ['--tmpfs', folder]),
+      ...(tryOrUndefined(() => readdirSync(folder, { withFileTypes: true })) ?? []).flatMap((entry) => {
+        const path = join(folder, entry.name)
         return entry.isSymbolicLink()
           ? ['--symlink', readlinkSync(path), path]
           : ['--dev-bind-try', path, path]
       }),
-      ...[join(existing, missing), ...others.map((one) => realpathSync(one))].map((to) => [
-        '--dev-bind',
-        copy,
-        to,
-      ]),
-      isRebuilt ? ['--remount-ro', existing] : [],
-      this.mountSshIncludes(),
-      ['--chdir', cwd],
     ]
-    return buildLauncher(this.bwrap ?? 'bwrap', options.flat())
+    const targets = new Set(points.map(({ existing, missing }) => join(existing, missing)))
+    return buildLauncher(this.bwrap ?? 'bwrap', [
+      ...(rebuilt.includes('/') ? [] : ['--dev-bind', '/', '/']),
+      ...rebuilt.flatMap(rebuild),
+      ...[...targets].flatMap((to) => ['--dev-bind', copy, to]),
+      ...rebuilt.flatMap((folder) => ['--remount-ro', folder]),
+      ...listSshIncludes(PROJECT_TOOLS.sshConfig).flatMap((path) => this.mountOwnCopy(path)),
+      ...['--chdir', cwd],
+    ])
   }
 
-  private mountSshIncludes(): string[] {
-    const { sshIncludes } = PROJECT_TOOLS
-    const own = join(this.stateFolder, 'ssh_config.d')
-    const copyIncludes = (): string[] => {
-      if (readdirSync(sshIncludes).length === 0) return []
-      cpSync(sshIncludes, own, { recursive: true, dereference: true })
-      return ['--ro-bind', own, realpathSync(sshIncludes)]
+  private mountOwnCopy(path: string): string[] {
+    const own = join(this.stateFolder, 'ssh-includes', encodeURIComponent(path))
+    const copy = (): string[] => {
+      const text = readFileSync(path, 'utf8')
+      mkdirSync(dirname(own), { recursive: true })
+      if (tryOrUndefined(() => readFileSync(own, 'utf8')) !== text) writeFileSync(own, text, { mode: 0o600 })
+      return ['--ro-bind', own, path]
     }
-    return tryOrUndefined(copyIncludes) ?? []
+    return tryOrUndefined(copy) ?? []
   }
+}
+
+/** The real paths of the files that a configuration of ssh includes, also indirectly, by ssh_config(5). */
+function listSshIncludes(top: string): string[] {
+  const found = new Set([top])
+  for (const file of found)
+    for (const [, line = ''] of (tryOrUndefined(() => readFileSync(file, 'utf8')) ?? '').matchAll(
+      /^\s*include[\s=]+(.+)$/gim,
+    ))
+      for (const [, quoted, pattern = quoted ?? ''] of line.matchAll(/"([^"]+)"|(\S+)/g))
+        for (const path of globSync(resolve(dirname(top), pattern)))
+          found.add(tryOrUndefined(() => realpathSync(path)) ?? top)
+  return [...found].slice(1)
 }
 
 const buildLauncher = (bwrap: string, options: readonly string[]): [string, ...string[]] => [

@@ -432,6 +432,8 @@ export const runRequestSchema = z.object({
       path: withoutNul.min(1),
       /** In a hand-over: the path on the machine where the task was submitted. */
       origin: optional(withoutNul.min(1)),
+      /** The path as the user's shell spells it, if that goes through a link. */
+      alias: optional(withoutNul.min(1).max(LIMITS.copyPathCharsMax)),
       /** Paths in the folder that are uploaded even if a `.gitignore` excludes them. */
       also: z.array(withoutNul).readonly(),
       /** Further paths to upload despite `.gitignore`. Unlike those in `also`, they need not exist. */

@@ -6,12 +6,16 @@ import {
   type HomePolicy,
   type InputPolicy,
   reconcile,
+  reconcileServer,
+  type ServerPolicy,
   type Versions,
 } from '../../../../src/features/files/core/reconcile.ts'
 
 type Text = string | undefined
 
-const kindOf = (text: Text) => (text === undefined ? undefined : 'file')
+const FOLDER = '/'
+const kindOf = (text: Text) =>
+  text === undefined ? undefined : text === FOLDER ? 'folder' : text === 'xy' ? 'link' : 'file'
 
 function describeVersions(base: Text, local: Text, result: Text, mayOverlap = false) {
   const merged =
@@ -25,7 +29,11 @@ function describeVersions(base: Text, local: Text, result: Text, mayOverlap = fa
     database: undefined,
     isLocalAsBase: () => local === base,
     relation: () =>
-      local === result ? 'same' : result?.startsWith(`${local}`) ? 'beginning_of_result' : 'other',
+      local === result
+        ? 'same'
+        : kindOf(result) === 'file' && result?.startsWith(`${local}`)
+          ? 'beginning_of_result'
+          : 'other',
     merge: () => (merged === undefined ? undefined : { addsLines: merged !== result, dropsLines: false }),
     isDatabase: () => result?.startsWith('db') === true,
     hasUnseenJournal: () => false,
@@ -34,23 +42,50 @@ function describeVersions(base: Text, local: Text, result: Text, mayOverlap = fa
 }
 
 const text: fc.Arbitrary<Text> = fc.option(
-  fc.constantFrom('', 'h\n', 'h\n1\n', 'h\n2\n', 'h\n1\n2\n', 'h\n2\n1\n', 'x', 'xy', 'db1', 'db2'),
+  fc.constantFrom('', 'h\n', 'h\n1\n', 'h\n2\n', 'h\n1\n2\n', 'h\n2\n1\n', 'x', 'xy', 'db1', 'db2', FOLDER),
   { nil: undefined },
 )
-const cases = fc.record({
+const rarely = fc.constantFrom(false, false, false, true)
+
+/** A new fact does not compile without its line here. The two that are left out follow from the texts. */
+const HOME_FACTS = {
+  writer: fc.constantFrom('user', 'own', 'lost_attempt', 'seen', 'unseen', 'later', 'same_task', 'other'),
+  use: fc.constantFrom('none', 'none', 'reads', 'writes'),
+  isForbidden: rarely,
+  isProtected: rarely,
+  isConfig: rarely,
+  isLive: rarely,
+  isOnlyTouched: rarely,
+  isLeftOut: fc.boolean(),
+  isMirrored: fc.boolean(),
+  isOlder: fc.boolean(),
+  isInRewrittenFolder: fc.boolean(),
+  mayDefer: fc.boolean(),
+  mayAppend: fc.boolean(),
+  mayCountTwice: fc.boolean(),
+  mayEnter: fc.boolean(),
+  resemblesBase: fc.boolean(),
+  wasEdited: fc.boolean(),
+  deletes: fc.boolean(),
+  displaces: fc.boolean(),
+} satisfies Record<Exclude<keyof HomePolicy, 'target' | 'steers' | 'mayHaveGrown'>, unknown>
+const VERSIONS = {
   base: text,
   local: text,
   result: text,
-  writer: fc.constantFrom('user', 'own', 'lost_attempt', 'unseen', 'later', 'same_task', 'other'),
-  use: fc.constantFrom('none', 'none', 'reads', 'writes'),
-  isProtected: fc.boolean(),
-  isConfig: fc.boolean(),
-  isLeftOut: fc.boolean(),
-  isMirrored: fc.boolean(),
-  mayDefer: fc.boolean(),
-  deletes: fc.boolean(),
-})
+  database: fc.constantFrom(undefined, undefined, undefined, 'replaced', 'kept'),
+  hasUnseenJournal: rarely,
+}
+const cases = fc.record({ ...VERSIONS, ...HOME_FACTS })
 type Case = typeof cases extends fc.Arbitrary<infer One> ? One : never
+
+function describeCase(one: Pick<Case, keyof typeof VERSIONS>, mayOverlap = false) {
+  const { versions, merged } = describeVersions(one.base, one.local, one.result, mayOverlap)
+  return {
+    versions: { ...versions, database: one.database, hasUnseenJournal: () => one.hasUnseenJournal },
+    merged,
+  }
+}
 
 /** Applies the decisions as the mover does. `others` are the versions under other names. */
 function applyAtHome(
@@ -58,26 +93,23 @@ function applyAtHome(
   mayOverlap = false,
 ): { local: Text; others: string[]; action: string; isTold: boolean } {
   const { base, local, result } = one
-  const { versions, merged } = describeVersions(base, local, result, mayOverlap)
+  const { versions, merged } = describeCase(one, mayOverlap)
   const policy: HomePolicy = {
     ...one,
     target: 'home',
-    isForbidden: false,
-    isOnlyTouched: false,
-    mayCountTwice: false,
-    mayAppend: one.writer === 'own',
-    isLive: false,
     mayHaveGrown: base !== undefined && (local ?? '').length >= base.length,
     use: () => one.use,
     steers: () => one.isConfig && local !== result,
     isLeftOut: () => one.isLeftOut,
     mayDefer: () => one.mayDefer,
-    mayEnter: () => false,
+    mayEnter: () => one.mayEnter,
+    resemblesBase: () => one.resemblesBase && base !== undefined,
+    wasEdited: () => one.wasEdited,
   }
   const { action, notices } = reconcile(versions, policy)
   if (action === 'merge') return applyAtHome({ ...one, result: merged }, true)
   const isBeside = action === 'beside' || action === 'defer'
-  const other = action === 'displace' ? local : isBeside ? result : undefined
+  const other = action === 'displace' ? local : isBeside || action === 'save' ? result : undefined
   const isTaken = action === 'take' || action === 'append' || action === 'displace'
   return {
     local: isTaken ? result : local,
@@ -97,8 +129,14 @@ test('no result is lost, and no local version that the command has not seen', as
     fc.property(cases, (one) => {
       const { local, others } = applyAtHome(one)
       const isSeen =
-        one.writer === 'own' || (one.local === one.base && one.writer !== 'later' && one.writer !== 'unseen')
-      const wanted = [one.result, isSeen && one.writer !== 'lost_attempt' ? undefined : one.local]
+        one.writer === 'own' ||
+        one.writer === 'seen' ||
+        (one.local === one.base && one.writer !== 'later' && one.writer !== 'unseen')
+      // A refusal is reported, and the final result follows a live one.
+      const isExcused = one.isForbidden || one.isLive || one.result === FOLDER
+      const isPointer = kindOf(one.local) === 'link' && one.writer !== 'user'
+      const isGone = (isSeen && one.writer !== 'lost_attempt') || isPointer || one.local === FOLDER
+      const wanted = [isExcused ? undefined : one.result, isGone ? undefined : one.local]
       return wanted.every(
         (part) => part === undefined || [local, ...others].some((whole) => hasAllLines(whole, part)),
       )
@@ -110,9 +148,14 @@ test('no result is lost, and no local version that the command has not seen', as
 test('applying a result twice changes nothing', async () => {
   await fc.assert(
     fc.property(cases, (one) => {
+      // No journal lies beside a file that is absent.
+      fc.pre(!one.hasUnseenJournal || kindOf(one.local) === 'file')
+      // The final result follows a live one, and may merge what that has skipped.
+      fc.pre(!one.isLive)
       const first = applyAtHome(one)
       const writer = first.local === one.local ? one.writer : 'same_task'
-      const second = applyAtHome({ ...one, local: first.local, writer }, true)
+      const mayEnter = one.mayEnter || first.local !== one.local
+      const second = applyAtHome({ ...one, local: first.local, writer, mayEnter }, true)
       // The mover makes no second copy of a version that lies beside its file.
       return (
         second.local === first.local &&
@@ -127,14 +170,83 @@ test('a file that is open for writing or protected is never touched, and each ve
   await fc.assert(
     fc.property(cases, (one) => {
       const { local, others, isTold } = applyAtHome(one)
-      const isBlocked = one.local !== undefined && (one.use === 'writes' || one.isProtected)
+      const isBlocked =
+        one.local !== undefined &&
+        one.local !== FOLDER &&
+        kindOf(one.local) === 'file' &&
+        (one.use === 'writes' || one.isProtected)
       return (!isBlocked || local === one.local) && (others.length === 0 || isTold)
     }),
     RUNS,
   )
 })
 
+test('only `--delete` deletes a file of the user, and nothing of his is displaced after an edit', async () => {
+  await fc.assert(
+    fc.property(cases, (one) => {
+      const { local, action } = applyAtHome({ ...one, writer: 'user', database: undefined })
+      const isEdited = one.local !== one.base && !one.isLeftOut && !one.resemblesBase
+      const isDeleted = kindOf(one.local) === 'file' && local === undefined
+      return (one.deletes || !isDeleted) && !(isEdited && action === 'displace')
+    }),
+    RUNS,
+  )
+})
+
+const INPUT_FACTS = {
+  source: fc.constantFrom('after', 'own', 'earlier', 'later'),
+  holder: fc.constantFrom('submission', 'after', 'own', 'other'),
+  edit: fc.constantFrom(undefined, 'appended', 'rewritten'),
+  isSubmittedCode: fc.boolean(),
+  isResult: fc.boolean(),
+  buildsOnOthers: fc.boolean(),
+  changesFolder: fc.boolean(),
+  deletes: fc.boolean(),
+  isInRewrittenFolder: fc.boolean(),
+} satisfies Record<Exclude<keyof InputPolicy, 'target'>, unknown>
+
+test('a waiting task gets the files of `--after`, keeps its code, and loses a file of the user only to `--delete`', async () => {
+  await fc.assert(
+    fc.property(fc.record({ ...VERSIONS, ...INPUT_FACTS }), (one) => {
+      const policy = { ...one, target: 'input', changesFolder: () => one.changesFolder } as const
+      const isSkipped = reconcile(describeCase(one).versions, policy).action === 'skip'
+      if (kindOf(one.result) === 'file' && one.source === 'after') return !isSkipped
+      if (one.database !== undefined || kindOf(one.local) !== 'file') return true
+      const mustStay =
+        (one.source === 'later' && one.isSubmittedCode) ||
+        (one.result === undefined && !one.deletes && !one.isResult)
+      return isSkipped || !mustStay
+    }),
+    RUNS,
+  )
+})
+
+const SERVER_FACTS = { isKept: fc.boolean(), isKnown: fc.boolean() } satisfies Record<
+  keyof ServerPolicy,
+  unknown
+>
+
+test('an update destroys nothing that the server has written', async () => {
+  await fc.assert(
+    fc.property(fc.record({ ...VERSIONS, ...SERVER_FACTS }), (one) => {
+      const { action } = reconcileServer(describeCase(one).versions, { ...one, isKnown: () => one.isKnown })
+      const isData = one.local !== undefined && one.local !== one.base
+      return !isData || action !== 'take' || (one.local === FOLDER && one.result === FOLDER)
+    }),
+    RUNS,
+  )
+})
+
 const PLAIN: Case = {
+  ...{
+    database: undefined,
+    hasUnseenJournal: false,
+    isForbidden: false,
+    isLive: false,
+    isOnlyTouched: false,
+  },
+  ...{ isOlder: false, isInRewrittenFolder: false, mayAppend: false, mayCountTwice: false, mayEnter: false },
+  ...{ resemblesBase: false, wasEdited: false, displaces: true },
   base: 'x',
   local: 'x',
   result: 'y',
@@ -152,7 +264,24 @@ test.each<[string, Partial<Case>, string]>([
   ['is as the command saw it', {}, 'take'],
   ['was edited', { local: 'z' }, 'beside'],
   ['was left out', { base: undefined, isLeftOut: true }, 'displace'],
-  ['was left out, and is a database', { base: undefined, isLeftOut: true, result: 'db1' }, 'beside'],
+  ['was left out, and is a database', { base: undefined, isLeftOut: true, result: 'db1' }, 'displace'],
+  [
+    'is such a database, with --keep-beside',
+    { base: undefined, isLeftOut: true, result: 'db1', displaces: false },
+    'beside',
+  ],
+  ['only looks unchanged', { local: 'z', resemblesBase: true }, 'displace'],
+  ['another command has written before', { local: 'z', writer: 'other' }, 'displace'],
+  ['another command has written afterwards', { local: 'z', writer: 'other', isOlder: true }, 'save'],
+  ['another command has made from an edit', { local: 'z', writer: 'later', wasEdited: true }, 'beside'],
+  ['is a database of another command', { local: 'db1', result: 'db2', writer: 'other' }, 'beside'],
+  [
+    'is a result, deleted in a rewritten folder',
+    { result: undefined, writer: 'seen', isInRewrittenFolder: true },
+    'displace',
+  ],
+  ['is a result, and was only deleted', { result: undefined, writer: 'seen' }, 'skip'],
+  ["is the user's, deleted in a rewritten folder", { result: undefined, isInRewrittenFolder: true }, 'skip'],
   ['was left out, and steers populi', { base: undefined, isLeftOut: true, isConfig: true }, 'beside'],
   ['is open for writing', { use: 'writes' }, 'defer'],
   ['is open for writing, and was edited', { use: 'writes', local: 'z' }, 'beside'],
@@ -196,6 +325,9 @@ test.each<[InputPolicy['source'], InputPolicy['holder'], [Text, Text, Text], Par
       edit: undefined,
       isSubmittedCode: false,
       buildsOnOthers: true,
+      isResult: false,
+      deletes: true,
+      isInRewrittenFolder: false,
       changesFolder: () => false,
     } as const
     expect(reconcile(describeVersions(...texts).versions, { ...policy, ...more }).action).toBe(action)
@@ -218,6 +350,7 @@ test.each([
     use: () => 'none',
     steers: no,
     isLeftOut: no,
+    resemblesBase: no,
   } as unknown as HomePolicy
   expect(reconcile(versions, policy)).toMatchObject({ action, notices: [] })
 })

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Entry } from '../../../../src/features/files/core/index.ts'
-import { requireDistinctNames } from '../../../../src/features/files/process/transfer/pull.ts'
+import { requireDistinctNames } from '../../../../src/features/files/process/transfer/disk-features.ts'
 
 test('two names are refused exactly when the disk takes them for one', () => {
   const folder = mkdtempSync(join(tmpdir(), 'populi-names-'))

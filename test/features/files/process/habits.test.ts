@@ -10,6 +10,7 @@ import { write } from './support.ts'
 
 const read = (folder: string, path: string) => readFileSync(join(folder, path), 'utf8')
 const list = (folder: string) => readdirSync(folder, { recursive: true }).sort()
+const readSaved = (paths: readonly string[] = []) => paths.map((path) => readFileSync(path, 'utf8'))
 const onLinux = test.runIf(process.platform === 'linux')
 
 function query(folder: string, sql: string, name = 'db') {
@@ -29,15 +30,15 @@ test('the real model takes the name of an ignored trial, and the next command fi
 
   const { home } = await mesh.run('attic', (copy) => write(copy, { 'out/ckpt.pt': 'trained' }))
 
-  expect(home).toMatchObject({ names: ['out/ckpt.pt'], beside: [], displaced: ['out/ckpt.from-before-1.pt'] })
-  expect(read(mesh.folder, 'out/ckpt.from-before-1.pt')).toBe('trial')
+  expect(home).toMatchObject({ names: ['out/ckpt.pt'], beside: [] })
+  expect([list(`${mesh.folder}/out`), readSaved(home.displaced)]).toEqual([['ckpt.pt'], ['trial']])
   await mesh.run('nas', (copy) =>
     expect([list(`${copy}/out`), read(copy, 'out/ckpt.pt')]).toEqual([['ckpt.pt'], 'trained']),
   )
 })
 
 test.each(['move', 'exchange', 'name', 'remove'] as const)(
-  'a crash before a `%s` loses neither the trial nor the model',
+  'with --keep-beside, a crash before a `%s` loses neither the trial nor the model',
   async (step) => {
     const mesh = new Household()
     write(mesh.folder, { '.gitignore': '*.pt\n', 'a.pt': 'trial' })
@@ -47,10 +48,10 @@ test.each(['move', 'exchange', 'name', 'remove'] as const)(
     using _ = vi.spyOn(DiskFileMover.prototype, step).mockImplementationOnce(() => {
       throw new Error('killed')
     })
-    await expect(mesh.fetch(begun)).rejects.toThrow('killed')
+    await expect(mesh.fetch(begun, { keepsBeside: true })).rejects.toThrow('killed')
     mesh.restart('desk')
 
-    expect((await mesh.fetch(begun)).displaced).toEqual(['a.from-before-1.pt'])
+    expect((await mesh.fetch(begun, { keepsBeside: true })).displaced).toEqual(['a.from-before-1.pt'])
 
     expect(list(mesh.folder).map((path) => read(mesh.folder, `${path}`))).toEqual([
       '*.pt\n',
@@ -60,7 +61,7 @@ test.each(['move', 'exchange', 'name', 'remove'] as const)(
   },
 )
 
-test('an ignored database keeps its name, and so does a file that was written after the submission', async () => {
+test('an ignored database gives up its name, unlike a file that was written after the submission', async () => {
   const mesh = new Household()
   write(mesh.folder, { '.gitignore': 'db\n*.pt\n' })
   addRow(mesh.folder, 'mine')
@@ -71,7 +72,8 @@ test('an ignored database keeps its name, and so does a file that was written af
     do writeFileSync(join(mesh.folder, 'a.pt'), 'mine')
     while (statSync(join(mesh.folder, 'a.pt')).ctimeMs < later)
   })
-  expect(home.beside.map(({ path, because }) => `${path} ${because}`)).toEqual(['a.pt unseen', 'db unseen'])
+  expect(home.beside.map(({ path, because }) => `${path} ${because}`)).toEqual(['a.pt unseen'])
+  expect([rowsOf(mesh.folder), rowsOf('/', home.displaced?.[0])]).toEqual([['theirs'], ['mine']])
 })
 
 test.each([

@@ -97,7 +97,7 @@ test.runIf(process.platform === 'linux')(
     await mesh.run('attic', (copy) => sh(copy, 'echo b >>a'))
     await mesh.run('attic', (copy) => sh(copy, 'mv a b'))
     get(join(mesh.folder, 'b'), 'user.sum', value, 3)
-    expect([readFileSync(path, 'utf8'), String(value)]).toEqual(['a\nb\n', 'abc'])
+    expect([readFileSync(join(mesh.folder, 'b'), 'utf8'), String(value)]).toEqual(['a\nb\n', 'abc'])
   },
 )
 

@@ -12,6 +12,7 @@ import {
   rmSync,
   symlinkSync,
   unlinkSync,
+  utimesSync,
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -76,6 +77,8 @@ function prepare({ sent, here, back, deletes, isHashed }: Versions): PlaceResult
   const folder = join(space, `${rounds}`, 'project')
   const staging = join(space, `${rounds++}`, 'staging')
   write(folder, sent)
+  // A scan hashes every file that is so young that an edit could keep its time.
+  for (const path of isHashed ? [] : Object.keys(sent)) utimesSync(join(folder, path), 1e9, 1e9)
   const entries = walk(folder).map((entry): SentEntry => {
     if (entry.kind !== 'file') return entry
     const sha256 = createHash('sha256')

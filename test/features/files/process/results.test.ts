@@ -103,11 +103,7 @@ test('results that a .populiignore names stay with the machine that made them, a
   expect(other.begun.notices).toEqual([
     expect.stringMatching(/lacks 5 bytes of earlier results \(runs\/model/),
   ])
-  expect(other.home.displaced).toEqual(['runs/model.from-before-3'])
-  expect(['model', 'model.from-before-3'].map((name) => read(mesh.folder, `runs/${name}`))).toEqual([
-    'second',
-    'first',
-  ])
+  expect([read(mesh.folder, 'runs/model'), read('/', `${other.home.displaced}`)]).toEqual(['second', 'first'])
 })
 
 test('a result in a repository is not written, whatever the worker offers', async () => {

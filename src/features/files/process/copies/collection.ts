@@ -30,6 +30,7 @@ import { readKeptPaths, writeKeptPaths } from './fill.ts'
 import type { HeldResults } from './held-results.ts'
 import { trimLostAppends } from './lost-appends.ts'
 import type { RecentResults } from './recent-results.ts'
+import { recordRememberedPaths } from './remembered-paths.ts'
 import { LOG_FILE_PATTERN } from './resumed-files.ts'
 import { discardInterruptedSetup, interruptSetupWithResults, recordWhatSetupMade } from './setup-record.ts'
 import { folderIdOf, type Workspace, type Workspaces } from './workspaces.ts'
@@ -133,7 +134,7 @@ export class ResultCollection {
 
   private async hold(
     workspace: Workspace,
-    { execution, hasExited, saving, isInterrupted, isEarlySetup }: Request,
+    { execution, hasExited, saving, isInterrupted, isEarlySetup, origin }: Request,
   ): Promise<StoredFileTree> {
     const folder = this.held.treeFolderOf(execution)
     const { commits, stays: unbundled = [] } = await bundleCommits(workspace, execution)
@@ -176,6 +177,7 @@ export class ResultCollection {
       ...(saving ? listRecentCheckpoints({ folder, entries }, saving.below, completeUntilMs) : []),
       ...writtenBeside(workspace, before.beganMs),
       ...unbundled,
+      ...(origin ? recordRememberedPaths(this.workspaces, workspace, { folder, entries }, origin) : []),
       ...stays,
       ...listLostProperties(folder, entries),
     ]

@@ -1,14 +1,17 @@
 /** Compares the refs of a copy before and after its command, and puts the new ones into a bundle among its results. */
 
-import { rmSync } from 'node:fs'
+import { constants, copyFileSync, mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { bundleNameOf, PROJECT_TOOLS, tryOrUndefined } from '../../../../base/index.ts'
 import { replaceFileSync } from '../../../../os/index.ts'
-import { taskIdFromResultsId } from '../../core/index.ts'
-import { readNonEmptyText, statIfExists } from '../disk.ts'
+import { type Entry, filterEntries, isFile, taskIdFromResultsId } from '../../core/index.ts'
+import { readNonEmptyText, removeTree, statIfExists } from '../disk.ts'
 import type { CollectedResults } from '../operations.ts'
-import { isGitFailure, listRefs, writeBundle } from './git-bundle.ts'
+import { walk } from '../walk.ts'
+import { isAncestor, isGitFailure, listRefs, writeBundle } from './git-bundle.ts'
 import type { Workspace } from './workspaces.ts'
+
+const LFS_OBJECTS = 'lfs/objects'
 
 const refsFileOf = ({ stateFile }: Workspace, execution: string): string =>
   stateFile(`refs-${taskIdFromResultsId(execution)}`)
@@ -26,20 +29,49 @@ export function forgetRefs(workspace: Workspace, execution: string): void {
   tryOrUndefined(() => rmSync(refsFileOf(workspace, execution), { force: true }))
 }
 
-/** @throws if the bundle cannot be written. A repository that git cannot read is named instead, so that it holds back no other result. */
+/** @throws if the bundle cannot be written. A repository that git cannot read becomes a result as it is. */
 export async function bundleCommits(
   workspace: Workspace,
   execution: string,
 ): Promise<Pick<CollectedResults, 'commits' | 'stays'>> {
   const [{ folder, state }, file] = [workspace, refsFileOf(workspace, execution)]
   if (state.phase === 'filling' || statIfExists(file) === undefined) return {}
+  const [task, repository] = [taskIdFromResultsId(execution), join(folder, '.git')]
+  const listWritten = (below: string): Entry[] =>
+    statIfExists(join(repository, below))?.isDirectory()
+      ? filterEntries(
+          walk(join(repository, below)),
+          (one) => isFile(one) && one.ctimeMs > (state.filledMs ?? 0),
+        )
+      : []
+  const addToResults = (below: string, entries: readonly Entry[], path: string): string => {
+    removeTree(join(folder, path))
+    mkdirSync(join(folder, path))
+    for (const one of entries)
+      if (one.kind === 'folder') mkdirSync(join(folder, path, one.path))
+      else if (isFile(one))
+        copyFileSync(
+          join(repository, below, one.path),
+          join(folder, path, one.path),
+          constants.COPYFILE_FICLONE,
+        )
+    return path
+  }
   try {
-    const commits = await bundleNewRefs(folder, taskIdFromResultsId(execution), readNonEmptyText(file) ?? '')
-    return commits ? { commits } : {}
+    const commits = await bundleNewRefs(folder, task, readNonEmptyText(file) ?? '')
+    // A bundle has only the pointers to the files of Git LFS.
+    const large = commits ? listWritten(LFS_OBJECTS) : []
+    if (large.length === 0) return commits ? { commits } : {}
+    return {
+      commits,
+      stays: [{ path: addToResults(LFS_OBJECTS, large, `commits-${task}.lfs`), because: 'lfs' }],
+    }
   } catch (thrown) {
     if (!isGitFailure(thrown)) throw thrown
-    const hasMovedHead = (statIfExists(join(folder, '.git/logs/HEAD'))?.ctimeMs ?? 0) > (state.filledMs ?? 0)
-    return hasMovedHead ? { stays: [{ path: '.git', because: 'git_failed' }] } : {}
+    if (['refs', 'reftable', 'logs'].every((below) => listWritten(below).length === 0)) return {}
+    return {
+      stays: [{ path: addToResults('', walk(repository), `commits-${task}.git`), because: 'unbundled' }],
+    }
   }
 }
 
@@ -48,17 +80,28 @@ async function bundleNewRefs(
   task: string,
   refsBefore: string,
 ): Promise<CollectedResults['commits']> {
-  const toLines = (text: string): string[] => text.split('\n').filter(Boolean)
-  const before = new Set(toLines(refsBefore))
-  const now = toLines(await listRefs(copy)).filter((line) => !line.includes(PROJECT_TOOLS.scratchRefs))
-  const toId = (line: string): string => line.replace(/ .*/, '')
-  const known = new Set([...before].map(toId))
-  const head = now.find((line) => line.endsWith(' HEAD')) ?? ''
-  const refs = now.filter((line) => !before.has(line) && line !== head)
-  const hasNewHead = head !== '' && !before.has(head)
-  const isDetached = hasNewHead && !known.has(toId(head)) && !refs.some((line) => toId(line) === toId(head))
-  if (isDetached) refs.push(`${toId(head)} refs/heads/task-${task}`)
-  if (refs.length === 0) return undefined
-  await writeBundle(copy, join(copy, bundleNameOf(task)), refs, [...known])
-  return refs.some((line) => line.includes(' refs/heads/')) && hasNewHead && !isDetached ? 'head' : 'refs'
+  const toMap = (text: string): Map<string, string> =>
+    new Map(Array.from(text.matchAll(/^(\w+) (.+)$/gm), ([, id = '', name = '']) => [name, id]))
+  const [before, now] = [toMap(refsBefore), toMap(await listRefs(copy))]
+  const refs = new Map<string, string>()
+  for (const [name, id] of now) {
+    const old = before.get(name)
+    if (name === 'HEAD' || id === old || name.startsWith(PROJECT_TOOLS.scratchRefs)) continue
+    // A fetch refuses a ref that was rewritten, as by `--amend`. Forcing it could drop commits that the user has made meanwhile.
+    const isTag = name.startsWith('refs/tags/')
+    const isRewritten = old !== undefined && (isTag || !(await isAncestor(copy, old, id)))
+    const own = `refs/${isTag ? 'tags' : 'heads'}/task-${task}-${name.replace(/^refs\/(heads\/|tags\/)?/, '')}`
+    refs.set(isRewritten ? own : name, id)
+  }
+  const [head, known] = [now.get('HEAD'), new Set(before.values())]
+  const hasNewHead = head !== undefined && head !== before.get('HEAD')
+  const movesHead =
+    hasNewHead &&
+    [...refs].some(([name, id]) => id === head && name.startsWith('refs/heads/') && now.has(name))
+  if (hasNewHead && !known.has(head) && ![...refs.values()].includes(head))
+    refs.set(`refs/heads/task-${task}`, head)
+  if (refs.size === 0) return undefined
+  const lines = Array.from(refs, ([name, id]) => `${id} ${name}`)
+  await writeBundle(copy, join(copy, bundleNameOf(task)), lines, [...known])
+  return movesHead ? 'head' : 'refs'
 }

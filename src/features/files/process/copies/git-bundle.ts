@@ -10,8 +10,11 @@ import { CodedError, LIMITS } from '../../../../base/index.ts'
 
 const SHA256_CHARS = 64
 
-/** One line `ID NAME` for each ref and for `HEAD`. */
-export const listRefs = (copy: string): Promise<string> => git(copy, ['show-ref', '--head'], '', text)
+/** One line `ID NAME` for each ref and for `HEAD`. git exits with 1 if there is none. */
+export const listRefs = (copy: string): Promise<string> => git(copy, ['show-ref', '--head'], '', text, [0, 1])
+
+export const isAncestor = async (copy: string, old: string, id: string): Promise<boolean> =>
+  (await git(copy, ['rev-list', '-1', old, `^${id}`], '', text)) === ''
 
 /**
  * Writes the format of gitformat-bundle(5). `git bundle create` would leave out a new ref to an old commit, such as a tag.
@@ -48,11 +51,13 @@ async function git<Value>(
   args: readonly string[],
   input: string,
   read: (output: Readable) => Promise<Value>,
+  exitCodes: readonly number[] = [0],
 ): Promise<Value> {
   const env = { PATH: process.env['PATH'], GIT_DIR: join(copy, '.git'), GIT_ALLOW_PROTOCOL: 'none' }
   const child = spawn('git', args, { env, stdio: ['pipe', 'pipe', 'ignore'], timeout: LIMITS.bundleMsMax })
   child.stdin.on('error', () => undefined).end(input)
   const [value, [code]] = await Promise.all([read(child.stdout), once(child, 'close')])
-  if (code !== 0) throw new CodedError('internal', { reason: `git ${args[0]} has ended with ${code}` })
+  if (!exitCodes.includes(code))
+    throw new CodedError('internal', { reason: `git ${args[0]} has ended with ${code}` })
   return value
 }

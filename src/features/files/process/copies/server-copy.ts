@@ -6,6 +6,7 @@ import { LIMITS, notice } from '../../../../base/index.ts'
 import { replaceFileSync } from '../../../../os/index.ts'
 import {
   compareFolder,
+  type Decision,
   type Entry,
   type FileStamps,
   indexByPath,
@@ -13,6 +14,7 @@ import {
   isFile,
   isSameEntry,
   isSameVersion,
+  JOURNAL_SUFFIXES,
   pathsOf,
   planServerUpdate,
   type ServerCopyFacts,
@@ -28,7 +30,6 @@ import type { Workspace } from './workspaces.ts'
 
 /** The stamps with which a record lists a path that the server has written. No file has them. */
 const OF_SERVER: FileStamps = { size: 0, mtimeMs: 0, ctimeMs: 0, ino: 1 }
-const JOURNAL_SUFFIXES = ['-wal', '-journal']
 /** A download can fail or wait at a keeper, so the user may have an older one. */
 const DOWNLOADED_VERSIONS_MAX = 3
 
@@ -85,21 +86,22 @@ export async function updateServerCopy(
       known.has(journal) ? isChanged(journal, found.get(journal)) : statIfExists(`${folder}/${journal}`),
     )
   const facts: ServerCopyFacts = {
+    keep,
     uploaded: (path) => record.entryAt(path),
     found: (path) => found.get(path),
     isWritten: (path) => isChanged(path, found.get(path)) || (isFile(found.get(path)) && hasNewJournal(path)),
     isDatabase: (path) => isFile(found.get(path)) && isDatabase(`${folder}/${path}`),
     downloaded: (path) => downloaded.get(path) ?? [],
   }
-  const decisions = planServerUpdate(wanted, facts)
-  const decided = (...kinds: string[]): string[] =>
-    pathsOf(wanted.filter((_, at) => kinds.includes(decisions[at] ?? '')))
-  const [staying, moving] = [new Set(decided('stay', 'refuse')), decided('move_aside')]
+  const dropped = [...found.keys()].filter((path) => !wantedPaths.has(path))
+  const plan = planServerUpdate(wanted, dropped, facts)
+  const decided = (matches: (decision: Decision) => boolean): string[] =>
+    [...plan].flatMap(([path, decision]) => (matches(decision) ? path : []))
+  const staying = new Set(decided(({ action }) => action === 'skip'))
+  const moving = decided(({ action }) => action === 'displace')
+  const refused = decided(({ notices }) => notices.includes('refused'))
   const isReplaceable = ({ path }: Entry): boolean =>
-    !staying.has(path) &&
-    !facts.isWritten(path) &&
-    !moving.some((root) => isAtOrBelow(path, root)) &&
-    (wantedPaths.has(path) || !keep.some((root) => isAtOrBelow(path, root)))
+    !staying.has(path) && !moving.some((root) => isAtOrBelow(path, root))
   const isCommonFolder = ({ kind, path }: Entry): boolean =>
     kind === 'folder' && wantedPaths.has(path) && !moving.includes(path)
   const present = [...found.values()].filter((one) => isReplaceable(one) || isCommonFolder(one))
@@ -112,10 +114,10 @@ export async function updateServerCopy(
     links: all.links.filter(isUploaded),
     files: all.files.filter((one) => isUploaded(one.entry) && (!one.entry.isOptional || one.present)),
   }
-  const stillRefused = state.refused.filter((path) => staying.has(path))
+  const stillRefused = state.refused.filter((path) => wantedPaths.has(path) && staying.has(path))
   const notices = notice('files.not_uploaded', {
     cause: ', because the server keeps its own database',
-    paths: decided('refuse'),
+    paths: refused,
     advice: '`populi cp` replaces it on purpose',
   })
   const moved: string[] = []
@@ -134,7 +136,7 @@ export async function updateServerCopy(
     updating: [
       ...new Set([...updating, ...pathsOf([...changes.links, ...changes.files.map(({ entry }) => entry)])]),
     ],
-    refused: [...new Set([...stillRefused, ...decided('refuse')])],
+    refused: [...new Set([...stillRefused, ...refused])],
   })
   writeKeptPaths(workspace, { ...readKeptPaths(workspace), keep })
   removeBytecode(folder, changes, record)

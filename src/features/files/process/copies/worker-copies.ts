@@ -16,6 +16,7 @@ import { LocalFilePreloader, saveFileForReuse } from './file-preloader.ts'
 import { greetForCopy, type PrefetchedFileTaker, readKeptPaths, syncFolderCopy } from './fill.ts'
 import { findDamagedResults, type HeldResults } from './held-results.ts'
 import type { RecentResults } from './recent-results.ts'
+import { listRememberedPaths } from './remembered-paths.ts'
 import { restoreResultsToCopy } from './restored-results.ts'
 import { restoreOtherFiles, restoreRecentCheckpoints } from './resumed-files.ts'
 import { updateServerCopy } from './server-copy.ts'
@@ -213,8 +214,12 @@ export class WorkerCopies {
     return null
   }
 
-  private listNeighbours(workspace: Workspace): Pick<SyncedWorkspace, 'copies' | 'keep'> {
-    return { copies: this.workspaces.listCopies(workspace), keep: [...readKeptPaths(workspace).keep] }
+  private listNeighbours(workspace: Workspace): Pick<SyncedWorkspace, 'copies' | 'keep' | 'remembered'> {
+    return {
+      copies: this.workspaces.listOfFolder(workspace).map(({ folder }) => folder),
+      keep: [...readKeptPaths(workspace).keep],
+      remembered: listRememberedPaths(this.workspaces, workspace),
+    }
   }
 
   /** Moves stored results into the copy if the new upload lists them unchanged. That proves their download, even before it is acknowledged. */

@@ -31,6 +31,7 @@ import { readCopyState, writeCopyState } from './state-file.ts'
  *   <place>/.populi/spare/         files removed from the folder, kept for reuse (`file-preloader.ts`)
  *   <place>/.populi/kept           paths that stay in the folder although they were not uploaded
  *   <place>/.populi/returned       results that were put back after their download
+ *   <place>/.populi/remembered     the paths of the folder that its results name (`remembered-paths.ts`)
  *   <place>/.populi/server-files   what an update has to know (`server-copy.ts`)
  *   <place>/.populi/refs-<task>    the refs of git before a command (`commits.ts`)
  */
@@ -66,6 +67,7 @@ export class Workspace {
       | 'placed'
       | 'kept'
       | 'returned'
+      | 'remembered'
       | 'changes'
       | 'spare'
       | 'part'
@@ -217,10 +219,9 @@ export class Workspaces {
     return this.known.delete(workspace.place)
   }
 
-  /** The folders of all copies of the same folder, the first one first. */
-  listCopies({ place, folder }: Workspace): string[] {
-    const all = this.placesOf(folderIdOf({ place }))
-    return all.flatMap((one) => (this.known.has(one) ? join(this.root, one, basename(folder)) : []))
+  /** All copies of the same folder, the first one first. */
+  listOfFolder(workspace: Workspace): Workspace[] {
+    return this.placesOf(folderIdOf(workspace)).flatMap((place) => this.known.get(place) ?? [])
   }
 
   isCopyOf(place: string, id: string): boolean {

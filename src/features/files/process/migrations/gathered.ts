@@ -2,7 +2,7 @@
 
 import { abridgeReceipt } from '../../../../base/index.ts'
 import type { FilesOpRequest, FilesOpResult } from '../operations.ts'
-import { type Downloads, openStagingFolder } from '../placing/downloads.ts'
+import type { Downloads } from '../placing/downloads.ts'
 import { readSeenVersions } from '../placing/versions.ts'
 import { sha256 } from '../transfer/blocks.ts'
 import { downloadTree } from '../transfer/pull.ts'
@@ -14,7 +14,7 @@ export async function downloadGatheredResults(
   running: FilesOperationContext,
 ): Promise<FilesOpResult<'bringGathered'>> {
   const { folder, from, label, node = '' } = request
-  const staging = openStagingFolder(folder, `keeper-${node}`)
+  const staging = downloads.openStaging(folder, `keeper-${node}`)
   const came = staging.complete ?? (await staging.finish(await downloadTree(from, staging, label, running)))
   const seen = readSeenVersions(folder, came.about)
   const result = {

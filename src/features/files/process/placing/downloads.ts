@@ -6,7 +6,6 @@ import { cp } from 'node:fs/promises'
 import { dirname, join, relative } from 'node:path'
 import {
   abridgeReceipt,
-  CodedError,
   EMPTY_RECEIPT,
   type Receipt,
   rangesOfTask,
@@ -23,10 +22,12 @@ import {
   isJournalOfResult,
   isMachineSpecificName,
   KEEPER_CONFLICT_LABEL,
+  listRewritten,
   nameOf,
   pathsOf,
   pickSmallestWithinBudget,
   submittedAtMs,
+  toPortableFileName,
   withAncestors,
 } from '../../core/index.ts'
 import type { HeldResults } from '../copies/held-results.ts'
@@ -41,7 +42,8 @@ import type { LoggedResult } from '../store/result-log.ts'
 import type { FolderSnapshotStore } from '../store/store.ts'
 import type { TaskFolders } from '../store/task-folder.ts'
 import { hashedName } from '../transfer/blocks.ts'
-import { downloadTree, withLocalEntryNames } from '../transfer/pull.ts'
+import { splitUnsupportedLinks, withLocalEntryNames } from '../transfer/disk-features.ts'
+import { downloadTree } from '../transfer/pull.ts'
 import { DownloadStagingArea } from '../transfer/staging.ts'
 import type { FilesOperationContext, SourceTreeInfo } from '../transfer/transfer.ts'
 import type { StoredFileTree } from '../tree-manifests.ts'
@@ -86,7 +88,7 @@ export class Downloads {
       if (DownloadStagingArea.exists(request.folder, id))
         await this.finish(request.folder, new DownloadStagingArea(request.folder, id))
     const name = [task, kind === 'interim' ? kind : earlierAttempt].filter(Boolean).join('-')
-    const staging = openStagingFolder(request.folder, name)
+    const staging = this.openStaging(request.folder, name)
     const id = kind === 'interim' ? randomUUID() : hashedName(request.execution)
     const describe = (came: Arrived): Result => this.describe(request, kind, id, came)
     const came = await this.download(request, staging, running, (told) => ({
@@ -108,6 +110,12 @@ export class Downloads {
     })
     const described = came.about?.result
     return this.accept(request, described ? decodeResult(described) : describe(came), staging, came)
+  }
+
+  /** Opens the temporary folder for a download. @throws CodedError `files.folder_gone`, `files.unmounted` */
+  openStaging(folder: string, id: string): DownloadStagingArea {
+    this.store.mounts.require(folder)
+    return new DownloadStagingArea(folder, id)
   }
 
   /** Places the rest of the results that a crash has interrupted. A snapshot of half a result would get its appended lines twice. */
@@ -140,7 +148,7 @@ export class Downloads {
 
   private async placeAgain(folder: string, { entry, as, task, node }: DeferredResult): Promise<Receipt> {
     new DownloadStagingArea(folder, 'deferred').remove()
-    const staging = openStagingFolder(folder, 'deferred')
+    const staging = this.openStaging(folder, 'deferred')
     mkdirSync(dirname(`${staging.folder}/${entry.path}`), { recursive: true })
     linkOrCopy(`${folder}/${as}`, `${staging.folder}/${entry.path}`)
     await staging.sync([entry])
@@ -165,7 +173,7 @@ export class Downloads {
     bytesMax: number,
     running: FilesOperationContext,
   ): Promise<Receipt> {
-    const staging = openStagingFolder(request.folder, `${request.task}-small`)
+    const staging = this.openStaging(request.folder, `${request.task}-small`)
     const choose = ({ placed: { entries } }: SourceTreeInfo): Entry[] => {
       const keyOf = ({ path }: Entry): string => findDatabaseOfJournal(path) ?? path
       const groups = [...Map.groupBy(entries, keyOf)].map(([key, all]) => ({ key, size: sizeOf(all).bytes }))
@@ -195,7 +203,7 @@ export class Downloads {
       const delivered = this.poolCopies.deliveredBy(copy.id, folder, since)
       return { copy, delivered, about, ...omitDownloadedChanges({ entries, deleted }, delivered) }
     }
-    const staging = openStagingFolder(folder, task)
+    const staging = this.openStaging(folder, task)
     const came = newIn(await downloadTree(from, staging, label, running, (told) => newIn(told).entries))
     if (came.entries.length + came.deleted.length > 0) {
       await staging.sync()
@@ -211,7 +219,7 @@ export class Downloads {
     request: FilesOpRequest<'bringPending'>,
     running: FilesOperationContext,
   ): Promise<FilesOpResult<'bringPending'>> {
-    const staging = openStagingFolder(request.folder, FROM_KEEPER + request.node)
+    const staging = this.openStaging(request.folder, FROM_KEEPER + request.node)
     const isOld = staging.complete !== undefined
     const came = await this.download(request, staging, running)
     const { result } = came.about ?? {}
@@ -225,7 +233,7 @@ export class Downloads {
   async placeCheckpoints(request: FilesOpRequest<'placeCheckpoints'>): Promise<Receipt> {
     const { task, folder, below } = request
     const kept = this.checkpoints.completeOf(task)
-    const staging = openStagingFolder(folder, `${task}-checkpoints`)
+    const staging = this.openStaging(folder, `${task}-checkpoints`)
     mkdirSync(join(staging.folder, below), { recursive: true })
     const options = {
       recursive: true,
@@ -292,7 +300,7 @@ export class Downloads {
     { entries, deleted, about }: Arrived,
     delivered?: DeliveredEntries,
   ): Result {
-    const { task, partOf = task, node = '', deletes = false, sharedBy, attempts } = request
+    const { task, partOf = task, node = '', deletes = false, keepsBeside, sharedBy, attempts } = request
     const folder = this.store.has(partOf) || this.store.has(task) ? this.folders.of(request) : undefined
     // Version 0.2 wrongly reports everything in a folder like `.git` as deleted.
     const gone = deleted.filter((path) => about !== undefined || !path.split('/').some(isMachineSpecificName))
@@ -307,6 +315,7 @@ export class Downloads {
       order: folder?.tree.snapshot.order ?? 0,
       node,
       deletes,
+      ...(!keepsBeside && { displaces: true }),
       mayOverlap: false,
       ...(sharedBy ? { copy: { of: 'array', id: sharedBy, basis: about?.basis } } : attempts && { attempts }),
       ...(about?.folderTimes && { folderTimes: about.folderTimes }),
@@ -345,8 +354,15 @@ export class Downloads {
       const files = deleted.filter(
         (path) => base.has(path) && base.get(path)?.kind !== 'folder' && !isJournalOfResult(path, results),
       )
+      const isOutdated = (path: string, seen = base.get(path)): boolean =>
+        isFile(seen) && seen.isResult === true && isRewritten(path, false)
+      const isRewritten = listRewritten(isKept && result.displaces ? entries : [])
       const placed = isKept
-        ? { ...EMPTY_RECEIPT, ...countResults(entries), stayed: result.deletes ? [] : files }
+        ? {
+            ...EMPTY_RECEIPT,
+            ...countResults(entries),
+            stayed: result.deletes ? [] : files.filter((path) => !isOutdated(path)),
+          }
         : this.place(target, { ...result, growsInPlace }, staging, { ...came, entries, deleted }, base)
       for (const { as } of placed.beside) store.made.add(result.task, `${folder}/${as}`)
       const removed = result.deletes && files.length > 0 && { removed: files }
@@ -428,12 +444,13 @@ export class Downloads {
   /** @param sent the versions that the command started with. */
   place(
     { folder, label }: Target,
-    result: ResultSource & Pick<Result, 'deletes' | 'folderTimes' | 'topMode' | 'isByRoot'>,
+    result: ResultSource & Pick<Result, 'deletes' | 'displaces' | 'folderTimes' | 'topMode' | 'isByRoot'>,
     staging: DownloadStagingArea,
     { deleted, about, ...came }: Arrived,
     sent: ReadonlyMap<string, SentEntry>,
   ): Receipt {
-    const entries = withLocalEntryNames(staging.folder, came.entries, label)
+    const local = withLocalEntryNames(staging.folder, came.entries, label)
+    const [entries, links] = splitUnsupportedLinks(staging.folder, local)
     const submittedMs = submittedAtMs(result.order)
     const receipt = placeDownloadedResults({
       ...result,
@@ -448,14 +465,20 @@ export class Downloads {
       unseen: about?.unseen,
       history: new FolderHistory(this.store, folder, result, [...pathsOf(entries), ...deleted]),
       barrier: this.store.barrier,
+      saveOutside: result.displaces
+        ? (path, from) => this.store.displaced.save(result.task, path, from)
+        : undefined,
       onDeleted: (location, path) => this.storeDeleted(location, sent.get(path)),
     })
-    const renamed = came.entries.flatMap(({ path }, at, _, as = entries[at]?.path ?? path) =>
-      nameOf(as) === nameOf(path) ? [] : { path, as, because: 'name' },
+    const renamed = came.entries.flatMap(({ path }, at, _, as = local[at]?.path ?? path) =>
+      nameOf(as) === nameOf(path)
+        ? []
+        : { path, as, because: nameOf(as) === toPortableFileName(nameOf(path)) ? 'invalid' : 'name' },
     )
     return {
       ...receipt,
       beside: [...receipt.beside, ...renamed],
+      ...(links.length > 0 && { unlinked: pathsOf(links) }),
       ...(submittedMs > 0 && wasMadeAfter(folder, submittedMs) && { isFolderReplaced: true }),
     }
   }
@@ -500,10 +523,4 @@ function wasMadeAfter(folder: string, unixMs: number): boolean {
   const { birthtimeMs, ctimeMs } = lstatSync(folder)
   // Without a birth time, Node.js reports 0 or the time of the last change.
   return birthtimeMs !== ctimeMs && Math.floor(birthtimeMs) > unixMs
-}
-
-/** Opens the temporary folder for a download. @throws CodedError `files.folder_gone` if `folder` was deleted, since nobody would look in a recreated one. */
-export function openStagingFolder(folder: string, id: string): DownloadStagingArea {
-  if (statIfExists(folder) === undefined) throw new CodedError('files.folder_gone', { folder })
-  return new DownloadStagingArea(folder, id)
 }

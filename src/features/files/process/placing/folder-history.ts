@@ -21,6 +21,7 @@ import {
   stampsOf,
 } from '../store/placed-results.ts'
 import type { FolderSnapshotStore } from '../store/store.ts'
+import { hashedName } from '../transfer/blocks.ts'
 
 export type ResultSource = Pick<
   Result,
@@ -39,6 +40,7 @@ export class FolderHistory {
   private readonly store: FolderSnapshotStore
   private readonly folder: string
   private readonly orders = new Map<string, number>()
+  private edits: ReadonlyMap<string, number> | undefined
   private readonly written: Entry[] = []
   private readonly deleted: string[] = []
   private readonly newlyDeferred = new Map<FileEntry, string>()
@@ -47,7 +49,7 @@ export class FolderHistory {
     this.store = store
     this.folder = folder
     this.source = source
-    this.placed = store.placed.of(folder, paths)
+    this.placed = store.refreshPlaced(folder, paths)
     this.deferred = store.deferred.of(folder)
   }
 
@@ -83,6 +85,17 @@ export class FolderHistory {
       this.orders.get(taskId) ?? this.store.log.ofTasks(this.folder, rangesOfTask({ taskId }))[0]?.order ?? 0
     this.orders.set(taskId, order)
     return order > (this.source.order || order)
+  }
+
+  wasEditedSinceSubmission(path: string): boolean {
+    this.edits ??= new Map(
+      this.store.newest.find(hashedName(this.folder))?.snapshot?.edited.map(([one, at]) => [one, at]),
+    )
+    return (this.edits.get(path) ?? 0) > this.source.order
+  }
+
+  findStored(entry: FileEntry): string | undefined {
+    return this.store.content.find(entry)
   }
 
   mayDefer(entry: FileEntry): boolean {

@@ -12,7 +12,10 @@ import {
   isConfigOrGitFileName,
   isFile,
   isReadOnly,
+  JOURNAL_SUFFIXES,
   listOnlyTouchedFolders,
+  listRewritten,
+  maySameVersion,
   modeOf,
   nameOf,
   parentOf,
@@ -43,6 +46,8 @@ export interface ResultAtHome extends Pick<TreeMetadata, 'folderTimes' | 'isByRo
   readonly sent: ReadonlyMap<string, SentEntry>
   /** The task has `--delete`. */
   readonly deletes: boolean
+  /** What the result displaces leaves the tree. */
+  readonly displaces?: boolean | undefined
   /** The Unix time of the submission, in ms. Without it, no file that the command has not seen gives up its name. */
   readonly submittedMs?: number | undefined
   /** When the download was complete. */
@@ -77,6 +82,7 @@ export class HomeFacts {
   private readonly roots: readonly string[]
   private readonly onlyTouched: ReadonlySet<string>
   private readonly unseen: ReadonlySet<string>
+  private readonly isRewritten: ReturnType<typeof listRewritten>
   private listed: { readonly folder: string; readonly names: ReadonlySet<string> } | undefined
 
   constructor(request: ResultAtHome) {
@@ -87,6 +93,8 @@ export class HomeFacts {
     this.roots = [folder, realpathSync(folder)]
     this.onlyTouched = listOnlyTouchedFolders(entries, sent)
     this.unseen = new Set(request.unseen)
+    // A part of a result says nothing about what its folder will hold.
+    this.isRewritten = listRewritten(request.displaces && history?.source.kind === 'final' ? entries : [])
     const isResult = (path: string): boolean =>
       localStampsOf(history?.placed.get(path))?.ino === this.stat(path)?.ino
     this.guard = new DestinationGuard({ folder, sent, isResult })
@@ -105,7 +113,7 @@ export class HomeFacts {
     result: string,
     { moved, mayMerge = false }: { moved?: string; mayMerge?: boolean } = {},
   ): Judgement {
-    const { sent, history, deletes } = this.request
+    const { sent, history, deletes, displaces = false } = this.request
     const [local, base, isInPlace] = [moved ?? this.at(path), sent.get(path), moved === undefined]
     const here = statIfExists(local)
     const writer = this.writerOf(path, here)
@@ -113,6 +121,13 @@ export class HomeFacts {
     const mayAppend =
       history?.source.growsInPlace === true &&
       (placed?.early !== undefined || (history.source.isLive === true && isFile(base)))
+    // The base has a hash only if it is small.
+    const findBase = (): string | undefined =>
+      isFile(base) && base.sha256 === undefined ? history?.findStored(base) : undefined
+    const hasContentOf = (stored: string | undefined): boolean =>
+      stored !== undefined &&
+      here?.size === lstatSync(stored).size &&
+      compareFileContents(local, stored) === 'same'
     let relation: ContentRelation | undefined
     let use: ReturnType<HomePolicy['use']> | undefined
     let merged: Buffer | undefined
@@ -133,11 +148,12 @@ export class HomeFacts {
         result: entry?.kind,
         database,
         isLocalAsBase: () =>
-          isUnchangedSinceUpload(local, path, base, { roots: this.roots, isMoved: !isInPlace }),
+          isUnchangedSinceUpload(local, path, base, { roots: this.roots, isMoved: !isInPlace }) ||
+          hasContentOf(findBase()),
         relation: () => (relation ??= compareFileContents(local, result)),
         merge,
         isDatabase: () => isDatabase(local) || isDatabase(result),
-        hasUnseenJournal: () => isInPlace && this.hasUnseenJournal(path),
+        hasUnseenJournal: () => isInPlace && JOURNAL_SUFFIXES.some((end) => this.isUnseenJournal(path + end)),
       },
       {
         target: 'home',
@@ -145,6 +161,16 @@ export class HomeFacts {
         isForbidden: !this.guard.accepts(entry, path),
         isConfig: isConfigOrGitFileName(nameOf(path)),
         deletes,
+        displaces,
+        isInRewrittenFolder: this.isRewritten(path, here?.isDirectory() === true),
+        isOlder: isFile(entry) && entry.ctimeMs < (placed?.origin?.ctimeMs ?? 0),
+        wasEdited: () => history?.wasEditedSinceSubmission(path) === true,
+        resemblesBase: () =>
+          isFile(base) &&
+          base.sha256 === undefined &&
+          here?.isFile() === true &&
+          maySameVersion(base, here) &&
+          findBase() === undefined,
         // After a restart, the worker may have lost the file.
         isMirrored: placed?.early === 'mirrored' && placed.attempt === history?.source.attempts?.last,
         // A crash may have interrupted an append.
@@ -173,6 +199,12 @@ export class HomeFacts {
       },
     )
     return { ...decision, here, merged }
+  }
+
+  /** Names the command that has written a result here, as in the name of a conflict copy. */
+  labelOf(path: string): string | undefined {
+    const placed = this.request.history?.placed.get(path)
+    return placed && `${placed.node || 'task'}-${placed.task}`
   }
 
   mayEnter(path: string): boolean {
@@ -219,8 +251,7 @@ export class HomeFacts {
     return this.listed.names.has(nameOf(path))
   }
 
-  private hasUnseenJournal(path: string): boolean {
-    const journal = path + WAL_SUFFIX
+  private isUnseenJournal(journal: string): boolean {
     const stats = existsSync(this.at(journal)) ? this.stat(journal) : undefined
     if (stats?.isFile() !== true || stats.size === 0) return false
     if (['own', 'lost_attempt', 'seen'].includes(this.writerOf(journal, stats))) return false

@@ -9,7 +9,7 @@ import { chooseBlockSize } from '../transfer/blocks.ts'
 import { downloadTree } from '../transfer/pull.ts'
 import type { FilesOperationContext, SourceTreeInfo } from '../transfer/transfer.ts'
 import { fileEntry } from '../walk.ts'
-import { type Downloads, isLiveMarker, liveMarkerIdOf, openStagingFolder } from './downloads.ts'
+import { type Downloads, isLiveMarker, liveMarkerIdOf } from './downloads.ts'
 import { readSeenVersions } from './versions.ts'
 
 export async function downloadLiveFiles(
@@ -36,7 +36,7 @@ export async function downloadLiveFiles(
       tail: here.size < size ? here.size % chooseBlockSize(size) : 0,
     }
   }
-  const staging = openStagingFolder(folder, `${task}-live-${lane}`)
+  const staging = downloads.openStaging(folder, `${task}-live-${lane}`)
   try {
     const told = await downloadTree(from, staging, label, running, choose, withBasis)
     await staging.sync()

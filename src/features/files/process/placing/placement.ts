@@ -1,11 +1,12 @@
 /** Takes the paths of one result through `reconcile` in their order, and writes its receipt. */
 
 import { chmodSync, lstatSync, readdirSync, rmdirSync, utimesSync } from 'node:fs'
-import { posix } from 'node:path'
+import { isAbsolute, posix } from 'node:path'
 import {
   CodedError,
   type Conflict,
   describeFileError,
+  isSavedOutcome,
   LIMITS,
   listOutcomes,
   type Receipt,
@@ -43,6 +44,7 @@ export interface PlaceResultsRequest extends ResultAtHome {
   readonly topMode?: number | undefined
   /** Gets the folders whose entries have changed. The staged files must be on disk already. */
   readonly barrier?: WriteBarrier
+  readonly saveOutside?: ((path: string, from: string) => string | undefined) | undefined
   /** Called for each deleted file, which it may move from `location`. */
   readonly onDeleted?: (location: string, path: string) => void
 }
@@ -156,9 +158,9 @@ class Placement {
 
   private record(path: string, { action, notices, saved }: Applied): void {
     for (const notice of notices)
-      if (notice !== 'setAside' && notice !== 'displaced') this.note(notice, path)
+      if (!isSavedOutcome(notice)) this.note(notice, path)
       else if (saved !== undefined) this.note(notice, saved)
-    if (saved !== undefined || action === 'equal') this.unsynced.push(saved ?? path)
+    if (saved === undefined ? action === 'equal' : !isAbsolute(saved)) this.unsynced.push(saved ?? path)
   }
 
   private folderAt(path: string): string | undefined {
@@ -177,13 +179,13 @@ class Placement {
   }
 
   private place(entry: Entry): void {
-    const { history, staging, deletes } = this.request
+    const { history, staging, deletes, displaces } = this.request
     const dir = this.folderAt(parentOf(entry.path))
     // The entry's parent folder was refused, or could not be created.
     if (dir === undefined) return
     const [path, staged] = [posix.join(dir, nameOf(entry.path)), `${staging}/${entry.path}`]
     if (entry.kind === 'file' && entry.mode !== undefined) setMode(staged, entry.mode)
-    if (entry.kind !== 'folder' && deletes) this.removeIfOnlyFolders(path)
+    if (entry.kind !== 'folder' && (deletes || displaces)) this.removeIfOnlyFolders(path)
     // A journal must lie next to its own version of the database, which may have got another name.
     const of =
       isFile(entry) && isJournalOfResult(entry.path, this.facts.results)
@@ -199,6 +201,7 @@ class Placement {
     const { action, as, because = this.beside.get(of ?? '')?.because, notices } = applied
     if (action === 'skip') return
     this.placed.set(entry.path, { ...entry, path: as })
+    if (action === 'save') return
     if (as === entry.path) history?.onPlaced(entry)
     if (action === 'defer' && isFile(entry)) history?.onDeferred(entry, as)
     // The user was told when the first result was deferred.

@@ -3,7 +3,6 @@ import {
   chmodSync,
   closeSync,
   constants,
-  copyFileSync,
   existsSync,
   fstatSync,
   fsyncSync,
@@ -12,13 +11,10 @@ import {
   mkdtempSync,
   openSync,
   readdirSync,
-  readlinkSync,
   renameSync,
   rmdirSync,
-  rmSync,
   type Stats,
   statSync,
-  utimesSync,
   writeFileSync,
 } from 'node:fs'
 import { basename, posix } from 'node:path'
@@ -33,7 +29,8 @@ import {
   type PathNotice,
   WAL_SUFFIX,
 } from '../../core/index.ts'
-import { makeLink, statIfExists } from '../disk.ts'
+import { copyDurably } from '../copy-with-holes.ts'
+import { statIfExists } from '../disk.ts'
 import { chooseFileMode } from '../transfer/file-writer.ts'
 import { isPrivate } from '../walk.ts'
 import type { AtomicFileMover } from './file-mover.ts'
@@ -47,11 +44,13 @@ interface Init {
   readonly task: string
   /** The results that have already inherited from the file that they were renamed from. */
   readonly renamed: ReadonlyMap<string, string>
+  /** Moves a displaced file out of the tree. Without it, or if it returns no location, the file stays beside the result. */
+  readonly saveOutside?: ((path: string, from: string) => string | undefined) | undefined
   /** May move a deleted file elsewhere. */
   readonly onDeleted?: ((location: string, path: string) => void) | undefined
 }
 
-/** The applied decision for a path. `as` is where the result lies, and `saved` where the local version does if it was displaced. */
+/** The applied decision for a path. `as` is where the result lies, and `saved` where the version does that has lost the name. */
 export interface Applied extends Decision {
   readonly as: string
   readonly saved?: string
@@ -160,7 +159,11 @@ export class ResultMover {
       if (action === 'equal' || action === 'skip') return { ...judged, notices, as: path }
       if (action === 'append' && here && !this.append(result, path, here)) continue
       if (action === 'append') return { ...judged, notices, as: path }
+      const saved = action === 'save' && this.init.saveOutside?.(this.besideName(path, 1), result)
+      if (saved) return { ...judged, as: path, saved }
       result = this.bringNear(result, path)
+      if (action === 'save')
+        return { action: 'beside', notices: ['collision'], as: this.placeBeside(result, path) }
       if (action === 'beside' || action === 'defer') return { ...judged, as: this.placeBeside(result, path) }
       const done = here
         ? this.replace(change, result, { ...judged, here }, statAtMs)
@@ -275,12 +278,16 @@ export class ResultMover {
     return { action: 'skip', notices: ['stayed'], as: path }
   }
 
-  /** The files of another attempt go into a new folder, because a pattern such as `runs/*.json` would also match them next to the results. */
   private save(local: string, path: string, { notices }: Decision): string {
     const { at } = this.facts
+    // A restore puts the version of another command beside the one that has the name.
+    const label = notices.includes('collided') ? this.facts.labelOf(path) : undefined
+    const outside = this.init.saveOutside?.(label ? this.besideName(path, 1, label) : path, local)
+    if (outside !== undefined) return outside
+    // The files of another attempt go into a new folder, because a pattern such as `runs/*.json` would also match them next to the results.
     const isNear = lstatSync(local).dev === this.device
     if (!notices.includes('setAside') || !isNear)
-      return this.placeBeside(local, path, `before-${this.init.task}`)
+      return this.placeBeside(local, path, label ?? `before-${this.init.task}`)
     this.fetchedFolder ??= basename(mkdtempSync(at(`fetched-${this.init.task}-`)))
     const saved = `${this.fetchedFolder}/${path}`
     makeFolderSync(at(posix.dirname(saved)))
@@ -294,14 +301,7 @@ export class ResultMover {
     if (shelf.startsWith(this.init.staging) || result.startsWith(`${shelf}/`)) return result
     const copy = this.shelfPathFor(path, PART)
     this.moves.makeFolder(shelf)
-    rmSync(copy, { force: true })
-    const { mtime } = lstatSync(result)
-    if (lstatSync(result).isSymbolicLink()) makeLink(readlinkSync(result), copy, mtime.getTime())
-    else {
-      copyFileSync(result, copy)
-      utimesSync(copy, mtime, mtime)
-      syncPathSync(copy)
-    }
+    copyDurably(result, copy)
     const near = this.shelfPathFor(path, lstatSync(copy).ino)
     this.moves.move(copy, near)
     syncPathSync(shelf)

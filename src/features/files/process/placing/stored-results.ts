@@ -1,9 +1,16 @@
-/** Copies inputs and downloaded results out of the content store, where they outlast later changes of the user's folder. */
+/** Copies inputs, downloaded results and displaced files out of the store, where they outlast later changes of the user's folder. */
 
 import { randomUUID } from 'node:crypto'
 import { chmodSync, mkdirSync, statSync, utimesSync } from 'node:fs'
-import { dirname } from 'node:path'
-import { invalidInput, LIMITS } from '../../../../base/index.ts'
+import { cp } from 'node:fs/promises'
+import { basename, dirname } from 'node:path'
+import {
+  abridgeReceipt,
+  combineReceipts,
+  invalidInput,
+  LIMITS,
+  type Receipt,
+} from '../../../../base/index.ts'
 import { makeFolderSync } from '../../../../os/index.ts'
 import { decodeManifest, type Entry, filterEntries, isOptional, pathsOf } from '../../core/index.ts'
 import { WriteBarrier } from '../barrier.ts'
@@ -14,10 +21,10 @@ import { requireSubmission } from '../store/input-differences.ts'
 import { selectCurrentResults } from '../store/receipts.ts'
 import type { LoggedResult } from '../store/result-log.ts'
 import type { FolderSnapshotStore } from '../store/store.ts'
+import { splitUnsupportedLinks, withLocalEntryNames } from '../transfer/disk-features.ts'
 import { chooseFileMode } from '../transfer/file-writer.ts'
-import { withLocalEntryNames } from '../transfer/pull.ts'
 import { DownloadStagingArea } from '../transfer/staging.ts'
-import { sizeOf } from '../walk.ts'
+import { sizeOf, walk } from '../walk.ts'
 import { placeDownloadedResults } from './placement.ts'
 
 /** No file in `to` is replaced: a result that differs from it gets a conflict name. */
@@ -37,8 +44,10 @@ export async function copyStoredResults(
     try {
       const staged: Entry[] = []
       const label = `task-${task}`
-      for (const [at, local] of withLocalEntryNames(staging.folder, entries, label).entries())
-        if (await stage(store, folder, entries[at] ?? local, `${staging.folder}/${local.path}`))
+      const [possible, links] = splitUnsupportedLinks(staging.folder, entries)
+      summary.missing.push(...pathsOf(links))
+      for (const [at, local] of withLocalEntryNames(staging.folder, possible, label).entries())
+        if (await stage(store, folder, possible[at] ?? local, `${staging.folder}/${local.path}`))
           staged.push(local)
         else summary.missing.push(local.path)
       await staging.sync(staged)
@@ -62,6 +71,49 @@ export async function copyStoredResults(
   }
   const named = (paths: string[]): string[] => paths.slice(0, LIMITS.namedPathsMax)
   return { ...summary, beside: named(summary.beside), missing: named(summary.missing) }
+}
+
+/** Gives the files that the tasks have displaced their names again. The files that have those names are displaced in turn. */
+export function restoreDisplaced(
+  store: FolderSnapshotStore,
+  { folder, tasks, to }: FilesOpRequest<'copyResults'>,
+): Promise<FilesOpResult<'copyResults'>> {
+  return store.turns.run(folder, async () => {
+    const sync = store.begin(to)
+    const receipts: Receipt[] = []
+    for (const saved of store.displaced.listFolders(tasks)) {
+      if (to === folder) store.mounts.require(folder)
+      wrapWriteErrors(to, () => makeFolderSync(to))
+      const [staging, entries, task] = [
+        new DownloadStagingArea(to, randomUUID()),
+        walk(saved),
+        basename(saved),
+      ]
+      try {
+        await cp(saved, staging.folder, { recursive: true, preserveTimestamps: true, verbatimSymlinks: true })
+        await staging.sync(entries)
+        const receipt = placeDownloadedResults({
+          folder: to,
+          staging: staging.folder,
+          entries,
+          sent: new Map(),
+          deleted: [],
+          deletes: false,
+          displaces: true,
+          submittedMs: Number.POSITIVE_INFINITY,
+          label: `before-${task}`,
+          barrier: store.barrier,
+          saveOutside: (path, from) => store.displaced.save(`${task}-restore`, path, from),
+        })
+        receipts.push(receipt)
+        await sync()
+      } finally {
+        staging.remove()
+      }
+    }
+    const { files, bytes, beside, displaced = [] } = abridgeReceipt(combineReceipts(receipts))
+    return { files, bytes, beside: beside.map(({ as }) => as), missing: [], displaced: [...displaced] }
+  })
 }
 
 /** Restores the folder of a submission, without the large results that it did not upload. @throws CodedError `input.invalid` */

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import { closeSync, lstatSync, openSync, readFileSync, readlinkSync, readSync, type Stats } from 'node:fs'
 import { LIMITS, MiB } from '../../../../base/index.ts'
 import type { ContentRelation, Entry } from '../../core/index.ts'
-import { isSameVersion, mergeAppended, SQLITE_HEADER } from '../../core/index.ts'
+import { haveSameStamps, isSameVersion, mergeAppended, SQLITE_HEADER } from '../../core/index.ts'
 import { statIfExists } from '../disk.ts'
 import { sha256 } from '../transfer/blocks.ts'
 import type { TreeMetadata } from '../transfer/wire.ts'
@@ -23,8 +23,7 @@ export function isUnchangedSinceUpload(
   if (sent?.kind === 'link')
     return here.isSymbolicLink() && toPortableLinkTarget(path, readlinkSync(location), roots) === sent.target
   if (sent?.kind !== 'file' || !here.isFile() || here.size !== sent.size) return false
-  const hasSameStamps =
-    here.mtimeMs === sent.mtimeMs && here.ino === sent.ino && (isMoved || here.ctimeMs === sent.ctimeMs)
+  const hasSameStamps = haveSameStamps(here, { ...sent, ctimeMs: (isMoved ? here : sent).ctimeMs })
   return (hasSameStamps && !sent.isFresh) || (sent.sha256 !== undefined && sha256Of(location) === sent.sha256)
 }
 

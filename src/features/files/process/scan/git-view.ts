@@ -12,6 +12,8 @@ export interface GitView {
   /** Lists the files that git tracks, relative to the folder. */
   readonly tracked?: (() => readonly string[]) | undefined
   readonly globalIgnoreFile?: string | undefined
+  /** `core.ignoreCase`, which git sets on the disks of macOS and Windows. */
+  readonly ignoresCase?: boolean | undefined
 }
 
 /** Queries git about a folder. If git is missing or rejects the repository, only the default global ignore file is returned. */
@@ -25,11 +27,20 @@ export async function readGitView(
   const mayBeSet = isRepository || files.some((path) => statIfExists(path) !== undefined)
   const [tracked, configured] = await Promise.all([
     isRepository ? git(folder, 'ls-files', '-z', '--recurse-submodules') : undefined,
-    mayBeSet ? git(folder, 'config', '--path', '--get', 'core.excludesFile') : undefined,
+    mayBeSet
+      ? git(folder, 'config', '--path', '--get-regexp', '^core\\.(excludesfile|ignorecase)$')
+      : undefined,
   ])
-  const globalIgnoreFile = configured?.trim() || join(configs, 'git/ignore')
+  const readSetting = (name: string): string | undefined =>
+    [...(configured ?? '').matchAll(new RegExp(`^core\\.${name} (.*)$`, 'gm'))].at(-1)?.[1]
+  const globalIgnoreFile = readSetting('excludesfile') || join(configs, 'git/ignore')
+  const ignoresCase = /^(true|yes|on|1)$/i.test(readSetting('ignorecase') ?? '')
   return {
-    view: { tracked: tracked === undefined ? undefined : () => tracked.split('\0'), globalIgnoreFile },
+    view: {
+      tracked: tracked === undefined ? undefined : () => tracked.split('\0'),
+      globalIgnoreFile,
+      ignoresCase,
+    },
     state,
   }
 }
@@ -47,7 +58,7 @@ async function stateOf(folder: string): Promise<GitState | undefined> {
 }
 
 /** Runs git without optional locks, which could block the user's own git commands, and without a file system monitor. */
-function git(cwd: string, ...args: readonly string[]): Promise<string | undefined> {
+export function git(cwd: string, ...args: readonly string[]): Promise<string | undefined> {
   const options = ['--no-optional-locks', '-c', 'core.fsmonitor=false', '-c', 'safe.bareRepository=explicit']
   // A node started from a git hook inherits variables that point to another repository.
   const { GIT_DIR: _, GIT_WORK_TREE: _tree, GIT_INDEX_FILE: _index, ...env } = process.env

@@ -11,13 +11,16 @@ const NONE: IgnoreFiles = { git: [], populi: [] }
 type Find = (name: string) => Pick<Dirent, 'isFile'> | undefined
 
 /** Reads one folder's ignore files, skipping symbolic links as git does. @param shown the folder's path in messages: empty, or with a trailing slash. */
-export function ignoreFilesIn(folder: string, shown: string, find: Find): IgnoreFiles {
-  const readIf = (name: string): IgnoreFile[] =>
-    find(name)?.isFile() === true ? read(`${folder}/${name}`, shown + name) : []
-  const [git, populi] = [readIf('.gitignore'), readIf('.populiignore')]
+export function ignoreFilesIn(folder: string, shown: string, find: Find, ignoresCase = false): IgnoreFiles {
+  const readIf = (name: string, folds = false): IgnoreFile[] =>
+    find(name)?.isFile() === true ? read(`${folder}/${name}`, shown + name, folds) : []
+  const [git, populi] = [readIf('.gitignore', ignoresCase), readIf('.populiignore')]
   if (find('.git') === undefined) return git.length + populi.length === 0 ? NONE : { git, populi }
   return {
-    git: [...read(`${findGitFolders(folder).common}/info/exclude`, `${shown}.git/info/exclude`), ...git],
+    git: [
+      ...read(`${findGitFolders(folder).common}/info/exclude`, `${shown}.git/info/exclude`, ignoresCase),
+      ...git,
+    ],
     populi,
   }
 }
@@ -31,23 +34,24 @@ export function repositoryOf(folder: string): string | undefined {
 /** Reads the ignore files of every folder from the repository root down to `folder`, in that order. */
 export function readAncestorIgnoreFiles(
   folder: string,
-  globalFile?: string,
+  {
+    globalIgnoreFile,
+    ignoresCase,
+  }: { readonly globalIgnoreFile?: string | undefined; readonly ignoresCase?: boolean | undefined } = {},
 ): { levels: IgnoreFiles[]; names: string[] } {
   // Outside a git repository, the ignore files of parent folders do not apply.
   const names = relative(repositoryOf(folder) ?? folder, folder)
     .split('/')
     .filter(Boolean)
-  const global = globalFile === undefined ? [] : read(globalFile, GLOBAL_FILE)
+  const global = globalIgnoreFile === undefined ? [] : read(globalIgnoreFile, GLOBAL_FILE, ignoresCase)
   const levels = [...names, ''].map((_, depth) => {
     const up = '../'.repeat(names.length - depth)
-    const files = ignoreFilesAt(resolve(folder, up), up)
+    const at = resolve(folder, up)
+    const files = ignoreFilesIn(at, up, (name) => find(at, name), ignoresCase)
     return depth === 0 ? { ...files, git: [...global, ...files.git] } : files
   })
   return { levels, names }
 }
-
-const ignoreFilesAt = (folder: string, shown: string): IgnoreFiles =>
-  ignoreFilesIn(folder, shown, (name) => find(folder, name))
 
 const find = (folder: string, name: string): Stats | undefined =>
   lstatSync(`${folder}/${name}`, { throwIfNoEntry: false })
@@ -61,9 +65,9 @@ export function findGitFolders(top: string): { own: string; common: string } {
   return { own, common: resolve(own, common) }
 }
 
-function read(path: string, name: string): IgnoreFile[] {
+function read(path: string, name: string, ignoresCase = false): IgnoreFile[] {
   const text = textOf(path)
-  return text === undefined ? [] : [new IgnoreFile(name, text)]
+  return text === undefined ? [] : [new IgnoreFile(name, text, ignoresCase)]
 }
 
 function textOf(path: string): string | undefined {

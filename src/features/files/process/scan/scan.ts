@@ -32,6 +32,7 @@ import { EarlierResults } from './earlier-results.ts'
 import type { GitView } from './git-view.ts'
 import { ignoreFilesIn, readAncestorIgnoreFiles } from './ignore-files.ts'
 import { ExcludedPathCollector, type LeftOutPath } from './left-out.ts'
+import { isOrdinaryRepository } from './linked-repository.ts'
 
 interface ScanOptions {
   /** Extra paths to include, like those of `--with`, but without an error if they are missing. */
@@ -62,7 +63,7 @@ export function scanFolder(
     ...also.map((named) => askedLine(folder, named, true)),
     ...alsoIfThere.map((named) => askedLine(folder, named, false)),
   ]
-  const { levels, names } = readAncestorIgnoreFiles(realpathSync(folder), git?.globalIgnoreFile)
+  const { levels, names } = readAncestorIgnoreFiles(realpathSync(folder), git)
   try {
     const rules = FolderUploadRules.of(levels, names, new IgnoreFile('--with', lines.join('\n')))
     withWorkingDirectory(folder, () => walk.list('', walk.namesIn(''), rules))
@@ -100,7 +101,7 @@ interface Within {
 class FolderScan {
   readonly entries: Entry[] = []
   readonly newlyIgnored: string[] = []
-  /** The files `.git` of worktrees and submodules. */
+  /** The repositories that `readLinkedRepository` has to read. */
   readonly linkedRepositories: string[] = []
   readonly leftOut = new ExcludedPathCollector()
   private readonly folder: string
@@ -223,8 +224,11 @@ class FolderScan {
     if (inside.includes(CACHE_TAG) && !isAsked) return this.leave(path, CACHE)
     this.add(folderEntry(statSync(path), path))
     const count = this.entries.length
-    const files = ignoreFilesIn(`${this.folder}/${path}`, `${path}/`, (wanted) =>
-      names.find((one) => one.name === wanted),
+    const files = ignoreFilesIn(
+      `${this.folder}/${path}`,
+      `${path}/`,
+      (wanted) => names.find((one) => one.name === wanted),
+      this.options.git?.ignoresCase,
     )
     this.list(`${path}/`, names, rules.enter(name, files, within?.reason), within)
     if (within !== undefined && this.entries.length === count && !this.results.isFolder(path))
@@ -234,7 +238,8 @@ class FolderScan {
   /** Adds a folder such as `.git` without applying ignore rules, because git needs all of its files. */
   private addRepository(path: string, found: Dirent): void {
     this.hasRepository = true
-    if (!found.isDirectory()) return void this.linkedRepositories.push(path)
+    if (!found.isDirectory() || (found.name === '.git' && !isOrdinaryRepository(path)))
+      return void this.linkedRepositories.push(path)
     this.add({ kind: 'folder', path })
     // Skips lock files: one held by a local git command would block git on the worker permanently.
     for (const entry of walk(`${this.folder}/${path}`, (inside) => inside.endsWith('.lock'))) {

@@ -18,20 +18,26 @@ import {
 import { copyFile } from 'node:fs/promises'
 import { basename, dirname } from 'node:path'
 import { LIMITS, MiB } from '../../../../base/index.ts'
-import { type FileEntry, type FileStamps, stampsFromNumbers } from '../../core/index.ts'
+import {
+  type FileEntry,
+  type FileStamps,
+  isDoubted,
+  SYNTHETIC_INODE_BASE,
+  stampsFromNumbers,
+} from '../../core/index.ts'
 import type { WriteBarrier } from '../barrier.ts'
 import { copyWithHoles } from '../copy-with-holes.ts'
 import { endsInZeros } from '../damage.ts'
 import { DISK_FAILURES, listFolderIfExists, statIfExists, systemErrorCode } from '../disk.ts'
-import { compareFileContents } from '../placing/versions.ts'
+import { compareFileContents, sha256Of } from '../placing/versions.ts'
 import { hashedName, sha256 } from '../transfer/blocks.ts'
 
-/** Made-up inode numbers start here, above all real ones. They identify stored content that its real `stat` values cannot, such as merged files. */
-const SYNTHETIC_INODE_BASE = 2 ** 52
 export const hasSyntheticStamps = ({ ino }: FileStamps): boolean => ino >= SYNTHETIC_INODE_BASE
 /** The same merge gives the same inode, so a task's folder can be computed again. */
 export const inodeOfMerged = (content: Buffer): number =>
   SYNTHETIC_INODE_BASE + sha256(content).readUIntLE(0, 6)
+const inodeOfFile = (path: string): number =>
+  SYNTHETIC_INODE_BASE + Number.parseInt(sha256Of(path).slice(0, 12), 16)
 const PATH_CHARS = 16
 const BLOCK_BYTES = 512
 
@@ -121,7 +127,11 @@ export class ContentStore {
   ): Promise<FileEntry | undefined> {
     const ino = SYNTHETIC_INODE_BASE + randomInt(2 ** 47)
     const part = `${this.root}/part-${ino}`
+    // Such a file is read at every submission. Named by its content, it is stored and uploaded only once.
+    const isHashed = isDoubted(entry) && !onlyClones
     try {
+      const named = isHashed && { ...entry, ino: inodeOfFile(from), isFresh: false }
+      if (named && this.isTrusted(named)) return named
       const like = this.findSimilar(entry)
       const mayBeEqual = like !== undefined && !onlyClones && statIfExists(like)?.size === entry.size
       if (mayBeEqual && compareFileContents(like, from) === 'same') linkOrCopy(like, part)
@@ -130,7 +140,7 @@ export class ContentStore {
       const stored =
         !entry.isFresh && isUnchanged()
           ? entry
-          : { ...entry, size: lstatSync(part).size, ino, isFresh: false }
+          : { ...entry, size: lstatSync(part).size, ino: isHashed ? inodeOfFile(part) : ino, isFresh: false }
       this.add(stored, (place) => renameSync(part, place))
       return stored
     } catch (thrown) {

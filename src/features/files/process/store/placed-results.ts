@@ -100,6 +100,12 @@ export class DownloadedResultIndex {
     if (rows.length > 0) this.write(folder, rows, 'REPLACE')
   }
 
+  /** Changes the stamps of a result without making it a new one. */
+  restamp(folder: string, path: string, { isNew: _, ...result }: PlacedResult): void {
+    const row = JSON.stringify(encodeRow(result))
+    this.database.query('UPDATE placed SET result = ? WHERE folder = ? AND path = ?', row, folder, path)
+  }
+
   /** Clears `isNew` on a folder's results after a snapshot. @param gone paths to forget, because they were changed or deleted. */
   settle(folder: string, gone: readonly string[]): void {
     const { database } = this
@@ -123,8 +129,11 @@ export const localStampsOf = (result: PlacedResult | undefined): FileStamps | un
 /** Gives an unmodified result its `stat` values from the worker, which identify it there and in the store. Clears `isFresh`, as any edit would show. */
 export function withWorkerFileStamps(entry: FileEntry, result: PlacedResult | undefined): FileEntry {
   const local = localStampsOf(result)
-  if (local === undefined || !haveSameStamps(local, entry)) return entry
-  return { ...entry, ...(result?.origin?.size === entry.size && result.origin), isFresh: false }
+  if (local === undefined || !haveSameStamps({ ...local, ctimeMs: entry.ctimeMs }, entry)) return entry
+  // A `chmod` leaves it a result. So does a rename whose time a FUSE disk reports late.
+  if (local.ctimeMs !== entry.ctimeMs) return { ...entry, isResult: true }
+  const origin = result?.origin?.size === entry.size && result.origin
+  return { ...entry, ...origin, isFresh: false, isResult: true }
 }
 
 export const stampsOf = ({ size, mtimeMs, ctimeMs, ino }: FileStamps): FileStamps => ({

@@ -20,10 +20,13 @@ import {
   inWalkOrder,
   isAtOrBelow,
   isCode,
+  isDoubted,
   isFile,
   isOptional,
   isSameEntry,
   LayeredFolder,
+  markDoubted,
+  maySameVersion,
   nextOrder,
   pathsOf,
   pickSmallestWithinBudget,
@@ -84,14 +87,14 @@ export class Snapshots {
         scanFolder(folder, also, { alsoIfThere, keep, results, sinceUnixMs, git: view })
       const list = (): Entry[] => scan(new EarlierResults(store.placed.of(folder), after)).entries
       const restored = request.isDryRun ? [] : repairUnsyncedResults(store, folder, list)
-      const placed = store.placed.of(folder)
+      const placed = store.refreshPlaced(folder)
       const previous = store.newest.find(hashedName(folder)) as Snapshot | undefined
       // Between tasks, a new ignored file is often made from a result and meant for the next one, as by `cp last.pt best.pt`.
       const sinceUnixMs = previous && placed.size > 0 ? submittedAtMs(previous.snapshot.order) : undefined
       const found = scan(new EarlierResults(placed, after, request.serverData), sinceUnixMs)
       // A command goes on from the newest version of a file, also if that could not have its name yet.
       const deferred = store.deferred.of(folder)
-      let entries = found.entries.map((entry) => deferred.get(entry.path)?.entry ?? entry)
+      let entries = markDoubted(found.entries.map((entry) => deferred.get(entry.path)?.entry ?? entry))
       for (const link of found.linkedRepositories)
         entries = inWalkOrder([
           ...entries,
@@ -157,10 +160,9 @@ export class Snapshots {
   private compareCode(task: string | undefined, now: Snapshot): Notice[] {
     const before = task === undefined ? undefined : this.store.submissions.find(task)
     if (before === undefined) return []
-    const [one, other] = [before.readEntries(), now.entries].map((all) => all.filter(isCode)) as [
-      Entry[],
-      Entry[],
-    ]
+    const [one, other] = [before.readEntries(), now.entries].map((all) =>
+      all.filter((entry) => isCode(entry)),
+    ) as [Entry[], Entry[]]
     const changed = listChangedInputs(this.store, { ...before, entries: one }, { ...now, entries: other })
     return notice('task.code_changed', { task, paths: changed.map(({ path }) => path) })
   }
@@ -209,7 +211,7 @@ export class Snapshots {
     const { folder, entries, about, snapshot } = store.renew(task)
     const { view } = await readGitView(folder)
     return await store.turns.run(folder, async () => {
-      const placed = store.placed.of(folder)
+      const placed = store.refreshPlaced(folder)
       const options = {
         alsoIfThere: snapshot.also,
         keep: about?.keep ?? [],
@@ -218,7 +220,7 @@ export class Snapshots {
       }
       const before = indexByPath(entries)
       const deferred = store.deferred.of(folder)
-      const edits = differences(folder, before, scanFolder(folder, [], options).entries)
+      const edits = this.listDifferences(folder, before, markDoubted(scanFolder(folder, [], options).entries))
         .flatMap((path) => {
           const [result, now] = [placed.get(path), statIfExists(`${folder}/${path}`)]
           return NO_INPUT.test(path) || deferred.has(path) || (result && isUneditedResult(result, now))
@@ -261,7 +263,7 @@ export class Snapshots {
     const edited = new Map(edits.map((edit) => [edit[0], edit]))
     const before = open.length === 0 || isSame ? undefined : indexByPath(last?.entries ?? [])
     const deferred = store.deferred.of(folder)
-    const differing = before === undefined ? [] : differences(folder, before, entries)
+    const differing = before === undefined ? [] : this.listDifferences(folder, before, entries)
     for (const path of new Set([...differing, ...gone.filter((one) => placed.get(one)?.isNew)])) {
       if (isResult(path) || deferred.has(path)) continue
       const isAppended = this.hasGrown(folder, before?.get(path), localStampsOf(placed.get(path))?.size)
@@ -302,6 +304,7 @@ export class Snapshots {
       isStored ? scanned : undefined,
     )
     writeFileSync(marker, '')
+    if (entries.length > 0) store.mounts.record(folder)
     store.placed.settle(folder, gone)
     return { ...tree, snapshot }
   }
@@ -428,17 +431,29 @@ export class Snapshots {
       compareFileContents(own, other) === 'same' || mergeFiles(own, other, seen, true)?.length === here.size
     )
   }
-}
 
-/** Lists the files and links that changed between two scans. A path that still exists but is excluded from the new scan is not listed. */
-function differences(folder: string, before: ReadonlyMap<string, Entry>, now: readonly Entry[]): string[] {
-  const old = new Map(before)
-  const changed = now.filter((entry) => entry.kind !== 'folder' && !isSameEntry(old.get(entry.path), entry))
-  for (const { path } of now) old.delete(path)
-  const gone = [...old.values()].filter(
-    ({ kind, path }) => kind !== 'folder' && !existsSync(`${folder}/${path}`),
-  )
-  return [...changed, ...gone].map(({ path }) => path)
+  /** Lists the files and links that changed between two scans. A path that still exists but is excluded from the new scan is not listed. */
+  private listDifferences(
+    folder: string,
+    before: ReadonlyMap<string, Entry>,
+    now: readonly Entry[],
+  ): string[] {
+    const old = new Map(before)
+    const isChanged = (entry: Entry, last = old.get(entry.path)): boolean => {
+      const isSame = isSameEntry(last, entry)
+      if (!isFile(last) || !isFile(entry) || !maySameVersion(last, entry)) return !isSame
+      // A time may have shifted with its zone, or be too coarse to show an edit.
+      const stored = isSame && !isDoubted(entry) ? undefined : this.store.content.find(last)
+      const relation = stored && tryOrUndefined(() => compareFileContents(stored, `${folder}/${entry.path}`))
+      return relation ? relation !== 'same' : !isSame
+    }
+    const changed = now.filter((entry) => entry.kind !== 'folder' && isChanged(entry))
+    for (const { path } of now) old.delete(path)
+    const gone = [...old.values()].filter(
+      ({ kind, path }) => kind !== 'folder' && !existsSync(`${folder}/${path}`),
+    )
+    return pathsOf([...changed, ...gone])
+  }
 }
 
 /** No command misses a cache, a conflict copy or the result of an earlier one. */

@@ -4,6 +4,7 @@
  *   sent/<task>/manifest     a snapshot; `ended` beside it says that no attempt needs its content any more
  *   newest/<hash>/manifest   the last scan of a folder; `stored` beside it says that none of its content was deleted since
  *   content/                 see `ContentStore`
+ *   displaced/               see `DisplacedFiles`
  *   results.db               see `ResultLog`, `DownloadedResultIndex`, `DeferredResults`, `SubmissionLog` and `MadeFiles`
  *   kept-for/<id>/<name>     at a keeper, an empty folder that stands for one of another machine
  */
@@ -32,9 +33,12 @@ import { fileEntry, sizeOf } from '../walk.ts'
 import { ContentStore } from './content-store.ts'
 import { Database } from './database.ts'
 import { DeferredResults } from './deferred-results.ts'
+import { DisplacedFiles } from './displaced-files.ts'
+import { FolderMounts } from './folder-mounts.ts'
 import { MadeFiles } from './made-files.ts'
-import { DownloadedResultIndex, withWorkerFileStamps } from './placed-results.ts'
+import { DownloadedResultIndex, type PlacedResultsByPath, withWorkerFileStamps } from './placed-results.ts'
 import { type LoggedResult, ResultLog } from './result-log.ts'
+import { checkStamps } from './result-stamps.ts'
 import { SubmissionLog } from './submissions.ts'
 
 const COARSEST_FILE_TIME_MS = 2000
@@ -51,8 +55,10 @@ export class FolderSnapshotStore {
   readonly deferred: DeferredResults
   readonly submissions: SubmissionLog
   readonly made: MadeFiles
+  readonly displaced: DisplacedFiles
   readonly sent: TreeManifestStore
   readonly newest: TreeManifestStore
+  readonly mounts: FolderMounts
   /** A per-folder queue, so that results are never written to a folder while its snapshot is being taken. */
   readonly turns = new KeyedSerialQueue()
   /** Entries whose content is being stored. No manifest on disk refers to them yet, so this set protects them from eviction. */
@@ -71,8 +77,10 @@ export class FolderSnapshotStore {
     this.deferred = new DeferredResults(database, this.content)
     this.submissions = new SubmissionLog(database)
     this.made = new MadeFiles(database)
+    this.displaced = new DisplacedFiles(join(root, 'displaced'), this.barrier)
     this.sent = new TreeManifestStore(join(root, 'sent'))
     this.newest = new TreeManifestStore(join(root, 'newest'))
+    this.mounts = new FolderMounts(this.newest)
   }
 
   /** Begins an operation that writes to the store, and perhaps to a user's folder. @returns its sync. */
@@ -132,6 +140,14 @@ export class FolderSnapshotStore {
     return marker !== undefined && marker.mtimeMs + COARSEST_FILE_TIME_MS < unixMs
   }
 
+  /** The results in a folder, with stamps that tell whether they are unedited. @param paths limits the lookup. */
+  refreshPlaced(folder: string, paths?: readonly string[]): PlacedResultsByPath {
+    const placed = this.placed.of(folder, paths)
+    const corrected = checkStamps(folder, placed, this.content)
+    for (const [path, result] of corrected) this.placed.restamp(folder, path, result)
+    return corrected.size === 0 ? placed : new Map([...placed, ...corrected])
+  }
+
   /** Stats a user's file. `local` has its real `stat` values; `listed` has those a snapshot would record (the worker's, for a result). */
   current(folder: string, path: string): { local: FileEntry; listed: FileEntry } | undefined {
     const stats = statIfExists(`${folder}/${path}`)
@@ -165,6 +181,7 @@ export class FolderSnapshotStore {
   }
 
   expireResults(clockSpans: readonly ClockSpan[]): void {
+    this.displaced.expire(clockSpans)
     if (!existsSync(this.content.root)) return
     this.log.expire(clockSpans)
     this.submissions.trim()

@@ -17,7 +17,6 @@ import {
   inWalkOrder,
   isAtOrBelow,
   isFile,
-  isJournalOfResult,
   isOptional,
   isRepositoryName,
   LayeredFolder,
@@ -274,10 +273,6 @@ export function buildResultLayer(
     content.add(merged, (place) => writeFileSync(place, bytes))
     return merged
   }
-  const deleted = result.deleted.filter(
-    (path) => isJournalOfResult(path, entries) || (result.deletes && isTaken(path) && seen.has(path)),
-  )
-  const spared = result.deletes ? [] : result.deleted.filter((path) => !isJournalOfResult(path, entries))
   const touched = listOnlyTouchedFolders([...entries.values()], seen)
   const changesFolder = (path: string, current: Entry | undefined, own = entries.get(path)): boolean =>
     current === undefined
@@ -285,9 +280,8 @@ export function buildResultLayer(
       : hasModes(result) && own !== undefined && hasChangedMode(own, seen.get(path))
   return {
     ...result,
-    entries: [...entries.values()],
-    deleted,
-    spared,
+    entries: Array.from(entries.values(), (one) => (isFile(one) ? { ...one, isResult: true } : one)),
+    deleted: result.deleted.filter(isTaken),
     seen,
     merge,
     haveSameContent,

@@ -1,7 +1,7 @@
 import { realpathSync, statSync } from 'node:fs'
 import { basename, dirname, relative } from 'node:path'
 import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
-import { type Entry, isReadOnly, linkStaysInside } from '../../core/index.ts'
+import { type Entry, isReadOnly, linkStaysInside, markDoubted } from '../../core/index.ts'
 import { staysInsideFolder, toReadError, wrapReadErrors } from '../disk.ts'
 import {
   fileEntry,
@@ -27,7 +27,7 @@ export function buildTreeFromPath(path: string, deleted: readonly string[] = [])
     const followed: string[] = []
     const { entries, ...modes } = readPermissions(
       path,
-      listed(path, [path], (one) => skipped.push(one), followed),
+      markDoubted(listed(path, [path], (one) => skipped.push(one), followed)),
     )
     const about = {
       ...modes,
@@ -38,7 +38,10 @@ export function buildTreeFromPath(path: string, deleted: readonly string[] = [])
     return new ServedTree({ ...how, folder: path, entries, deleted, about })
   }
   if (!stats.isFile()) throw toReadError('it is no file and no folder', path)
-  const { entries, ...about } = readPermissions(dirname(path), [fileEntry(stats, basename(path), Date.now())])
+  const { entries, ...about } = readPermissions(
+    dirname(path),
+    markDoubted([fileEntry(stats, basename(path), Date.now())]),
+  )
   return new ServedTree({ ...how, folder: dirname(path), entries, about, isFile: true })
 }
 

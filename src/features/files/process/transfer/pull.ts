@@ -1,31 +1,19 @@
 /** Updates a local folder to match a tree that another machine serves. */
 
-import {
-  closeSync,
-  lstatSync,
-  mkdirSync,
-  openSync,
-  readdirSync,
-  rmdirSync,
-  symlinkSync,
-  unlinkSync,
-} from 'node:fs'
-import { CodedError, LIMITS } from '../../../../base/index.ts'
+import { lstatSync, mkdirSync, readdirSync, rmdirSync, symlinkSync, unlinkSync } from 'node:fs'
 import {
   compareFolder,
   type Entry,
   type FolderChanges,
-  findCollision,
   isDisposableCacheName,
-  type NameSensitivity,
   pathsOf,
-  renameCollidingEntries,
   type WantedFile,
 } from '../../core/index.ts'
 import type { WriteBarrier } from '../barrier.ts'
 import { makeWritable, removeTree, setOwnMtime, systemErrorCode, wrapWriteErrors } from '../disk.ts'
 import type { TransferSource } from '../operations.ts'
 import { walk } from '../walk.ts'
+import { requireDistinctNames, splitUnsupportedLinks, withLocalEntryNames } from './disk-features.ts'
 import { Greeting } from './opening.ts'
 import type { DownloadStagingArea } from './staging.ts'
 import {
@@ -62,18 +50,12 @@ export async function downloadTree(
   const changes = {
     ...all,
     folders: all.folders.filter(isChosen),
-    links: all.links.filter(isChosen),
+    links: splitUnsupportedLinks(folder, all.links)[0].filter(isChosen),
     files: all.files.filter(({ entry }) => isChosen(entry)).map(withBasis),
   }
   await applyChanges(transfer, changes, { folder, record, barrier, placed, entries, leavesReserve: true })
   return transfer.told
 }
-
-export const withLocalEntryNames = (
-  folder: string,
-  entries: readonly Entry[],
-  label: string,
-): readonly Entry[] => renameCollidingEntries(entries, namesOf(folder, entries), label)
 
 interface Target extends ReceiveOptions {
   /** The file to which the `placed` record is saved, even if the transfer fails. */
@@ -159,28 +141,4 @@ function removeFolder(location: string): boolean {
     removeTree(location)
   }
   return true
-}
-
-/** Rejects a tree with two names that collide on the folder's file system, as they can on macOS. @throws CodedError `files.same_name` */
-export function requireDistinctNames(folder: string, entries: readonly Entry[]): void {
-  const collision = findCollision(pathsOf(entries), namesOf(folder, entries))
-  if (collision !== undefined)
-    throw new CodedError('files.same_name', { path: collision[0], other: collision[1] })
-}
-
-/** Tests with a temporary file whether the file system distinguishes names by case and by Unicode form. */
-function namesOf(folder: string, entries: readonly Entry[]): NameSensitivity {
-  // Checking a short list for collisions is faster than probing the disk.
-  const few = entries.length < LIMITS.namedPathsMax && pathsOf(entries)
-  if (few && !findCollision(few, { hasCases: false, hasForms: false }))
-    return { hasCases: true, hasForms: true }
-  const name = `.populi-é-${process.pid}`
-  const isApart = (other: string): boolean =>
-    lstatSync(`${folder}/${other}`, { throwIfNoEntry: false }) === undefined
-  closeSync(openSync(`${folder}/${name}`, 'w'))
-  try {
-    return { hasCases: isApart(name.toUpperCase()), hasForms: isApart(name.normalize('NFD')) }
-  } finally {
-    unlinkSync(`${folder}/${name}`)
-  }
 }

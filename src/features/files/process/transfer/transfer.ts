@@ -1,7 +1,7 @@
 /** The receiver's end of the connection to a tree that another machine serves. */
 import { lstatSync } from 'node:fs'
 import { CodedError, encode, LIMITS, MiB } from '../../../../base/index.ts'
-import { type FileEntry, freeBytesForDownload, type WantedFile } from '../../core/index.ts'
+import { type FileEntry, freeBytesForDownload, isDoubted, type WantedFile } from '../../core/index.ts'
 import { readDiskSpace } from '../disk.ts'
 import type { Progress, TransferSource } from '../operations.ts'
 import { comparableBlocks, createBlockChecksummer, sendBlockChecksums } from './blocks.ts'
@@ -128,7 +128,7 @@ export class IncomingTreeTransfer {
 
   /** Whether the sender's file is old enough that any later edit is sure to change its `stat` values. */
   isSettled({ entry }: Pick<WantedFile, 'entry'>): boolean {
-    return entry.ctimeMs < this.told.nowMs - LIMITS.folderFreshMs
+    return entry.ctimeMs < this.told.nowMs - LIMITS.folderFreshMs && !isDoubted(entry)
   }
 
   /**

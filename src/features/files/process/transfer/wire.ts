@@ -131,6 +131,8 @@ export const resultSchema = z.object({
   order: number,
   node: id,
   deletes: z.boolean(),
+  /** What the result displaces leaves the tree. Absent with `--keep-beside`, and before version 0.6. */
+  displaces: z.boolean().optional(),
   isLayer: z.boolean(),
   isInterim: z.boolean(),
   /** The task has delivered files before. */

@@ -1,0 +1,36 @@
+/** Remembers on which mount each folder was submitted. Results must not be written into the empty folder that an unmounted share leaves. */
+
+import { statSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { CodedError } from '../../../../base/index.ts'
+import { readNonEmptyText, statIfExists } from '../disk.ts'
+import { hashedName } from '../transfer/blocks.ts'
+import type { TreeManifestStore } from '../tree-manifests.ts'
+
+const isMountPoint = (path: string): boolean =>
+  path === '/' || (statIfExists(path) !== undefined && statSync(path).dev !== statSync(dirname(path)).dev)
+
+export class FolderMounts {
+  private readonly newest: TreeManifestStore
+
+  constructor(newest: TreeManifestStore) {
+    this.newest = newest
+  }
+
+  record(folder: string): void {
+    let mount = folder
+    while (!isMountPoint(mount)) mount = dirname(mount)
+    if (readNonEmptyText(this.fileOf(folder)) !== mount) writeFileSync(this.fileOf(folder), mount)
+  }
+
+  /** @throws CodedError `files.unmounted`, or `files.folder_gone`, since nobody would look in a recreated folder. */
+  require(folder: string): void {
+    const mount = readNonEmptyText(this.fileOf(folder)) ?? '/'
+    if (!isMountPoint(mount)) throw new CodedError('files.unmounted', { folder, mount })
+    if (statIfExists(folder) === undefined) throw new CodedError('files.folder_gone', { folder })
+  }
+
+  private fileOf(folder: string): string {
+    return join(this.newest.folderOf(hashedName(folder)), 'mount')
+  }
+}

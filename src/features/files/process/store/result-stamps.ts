@@ -1,0 +1,47 @@
+/** Corrects the recorded stamps of results where they mislead, as `git update-index --refresh` does: content decides. */
+
+import { tryOrUndefined } from '../../../../base/index.ts'
+import { isSameVersion, maySameVersion, pickDoubted, SYNTHETIC_INODE_BASE } from '../../core/index.ts'
+import { statIfExists } from '../disk.ts'
+import { compareFileContents } from '../placing/versions.ts'
+import { fileEntry } from '../walk.ts'
+import type { ContentStore } from './content-store.ts'
+import {
+  isUneditedResult,
+  localStampsOf,
+  type PlacedResult,
+  type PlacedResultsByPath,
+  stampsOf,
+} from './placed-results.ts'
+
+/** @returns the results that a remount has given other stamps, and those that were edited without a change of theirs. */
+export function checkStamps(
+  folder: string,
+  placed: PlacedResultsByPath,
+  content: ContentStore,
+): Map<string, PlacedResult> {
+  const found = [...placed].flatMap(([path, result]) => {
+    const local = localStampsOf(result)
+    const now = local && tryOrUndefined(() => statIfExists(`${folder}/${path}`))
+    if (!local || !now || now.isDirectory()) return []
+    // An early file has no stored content, and its command replaces it without asking. So its time must be the same.
+    const isAlike = result.early ? isSameVersion(local, now) : maySameVersion(local, now)
+    return isAlike ? { size: now.size, ctimeMs: now.ctimeMs, path, result, now } : []
+  })
+  const doubted = pickDoubted(found)
+  const corrected = new Map<string, PlacedResult>()
+  for (const one of found) {
+    const { path, result, now } = one
+    const looksUnedited = isUneditedResult(result, now)
+    if (looksUnedited && !doubted.has(one)) continue
+    const stored =
+      result.origin && content.find({ ...fileEntry(now, path, 0), ...result.origin, isFresh: false })
+    const isEdited = stored !== undefined && compareFileContents(`${folder}/${path}`, stored) !== 'same'
+    if (isEdited && looksUnedited)
+      corrected.set(path, { ...result, local: { ...stampsOf(now), ino: SYNTHETIC_INODE_BASE } })
+    // Without its content, the file stays a result, but nothing proves that it is the worker's version.
+    if (!isEdited && !looksUnedited)
+      corrected.set(path, { ...result, local: stampsOf(now), origin: stored ? result.origin : undefined })
+  }
+  return corrected
+}

@@ -1,0 +1,204 @@
+/** What results displace leaves the tree (promise P11), and content decides where stamps mislead. */
+import {
+  cpSync,
+  existsSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs'
+import { join } from 'node:path'
+import { expect, test, vi } from 'vitest'
+import { LIMITS, MiB } from '../../../../src/base/index.ts'
+import {
+  decodeManifest,
+  encodeManifest,
+  haveSameStamps,
+  SQLITE_HEADER,
+} from '../../../../src/features/files/core/index.ts'
+import { DiskFileMover } from '../../../../src/features/files/process/placing/file-mover.ts'
+import { DisplacedFiles } from '../../../../src/features/files/process/store/displaced-files.ts'
+import { fileEntry, walk } from '../../../../src/features/files/process/walk.ts'
+import { Household } from './household.ts'
+import { write } from './support.ts'
+
+const textsOf = (folder: string) =>
+  Object.fromEntries(
+    walk(folder).flatMap(({ kind, path }) =>
+      kind === 'file' && path !== '.gitignore' ? [[path, readFileSync(join(folder, path), 'utf8')]] : [],
+    ),
+  )
+const restore = (mesh: Household, task: number) =>
+  mesh.call('desk', 'copyResults', {
+    folder: mesh.folder,
+    tasks: [[task, task]],
+    to: mesh.folder,
+    restores: true,
+  })
+const rewrite = (files: Record<string, string>) => (copy: string) => {
+  rmSync(join(copy, 'out'), { recursive: true, force: true })
+  write(copy, files)
+}
+
+test('F1: a restore brings the trial back, keeps the result, and can be repeated', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { '.gitignore': 'out\n', 'out/0': 'trial' })
+  await mesh.run('attic', rewrite({ 'out/0': 'real' }))
+  expect(textsOf(mesh.folder)).toEqual({ 'out/0': 'real' })
+
+  const { displaced } = await restore(mesh, 1)
+
+  expect([textsOf(mesh.folder), readFileSync(`${displaced}`, 'utf8')]).toEqual([{ 'out/0': 'trial' }, 'real'])
+  expect(await restore(mesh, 1)).toMatchObject({ files: 1, displaced: [], beside: [] })
+})
+
+test.each([
+  [DiskFileMover, 'move'],
+  [DiskFileMover, 'exchange'],
+  [DisplacedFiles, 'save'],
+] as const)('a crash at step %$ of a displacement loses neither version', async (owner, step) => {
+  const mesh = new Household()
+  write(mesh.folder, { '.gitignore': 'a\n', a: 'trial' })
+  const begun = await mesh.begin('attic', await mesh.submit())
+  write(begun.folder, { a: 'trained' })
+  await mesh.end(begun)
+  using _ = vi
+    .spyOn(owner.prototype as unknown as Record<string, () => void>, step)
+    .mockImplementationOnce(() => {
+      throw new Error('killed')
+    })
+  await expect(mesh.fetch(begun)).rejects.toThrow('killed')
+  mesh.restart('desk')
+
+  const { displaced } = await mesh.fetch(begun)
+
+  expect([textsOf(mesh.folder), readFileSync(`${displaced}`, 'utf8')]).toEqual([{ a: 'trained' }, 'trial'])
+})
+
+test('a file that cannot be saved outside stays beside its result', async () => {
+  const mesh = new Household()
+  write(mesh.root, { 'project/.gitignore': 'a\n', 'project/a': 'trial', 'desk/displaced': 'no folder' })
+  await mesh.run('attic', (copy) => write(copy, { a: 'trained' }))
+  expect(textsOf(mesh.folder)).toEqual({ a: 'trained', 'a.from-before-1': 'trial' })
+})
+
+test.each([false, true])(
+  "F2: a rewrite drops old parts here and for a waiting task, but not the user's; --keep-beside: %s",
+  async (keepsBeside) => {
+    const mesh = new Household()
+    write(mesh.folder, { 'out/notes': 'mine' })
+    await mesh.run('attic', (copy) =>
+      write(copy, { 'out/a=1/0': 'old', 'out/a=2/0': 'old', 'other/0': 'old' }),
+    )
+    const begun = await mesh.begin('attic', await mesh.submit())
+    const waiting = await mesh.submit()
+    rmSync(join(begun.folder, 'other/0'))
+    rewrite({ 'out/a=1/0': 'new' })(begun.folder)
+    await mesh.end(begun)
+
+    await mesh.fetch(begun, { keepsBeside })
+
+    const expected = {
+      'out/a=1/0': 'new',
+      'out/notes': 'mine',
+      'other/0': 'old',
+      ...(keepsBeside && { 'out/a=2/0': 'old' }),
+    }
+    for (const folder of [mesh.folder, (await mesh.begin('nas', waiting)).folder])
+      expect([textsOf(folder), existsSync(join(folder, 'out/a=2'))]).toEqual([expected, keepsBeside])
+  },
+)
+
+test.each(['in order', 'the other way round'])(
+  'of two commands the last has the name, downloaded %s',
+  async (order) => {
+    const mesh = new Household()
+    const both = [
+      await mesh.begin('attic', await mesh.submit()),
+      await mesh.begin('nas', await mesh.submit()),
+    ]
+    for (const begun of both) {
+      const later = Date.now() + 1
+      do writeFileSync(join(begun.folder, 'model'), begun.worker)
+      while (statSync(join(begun.folder, 'model')).ctimeMs < later)
+      await mesh.end(begun)
+    }
+    for (const begun of order === 'in order' ? both : both.toReversed()) await mesh.fetch(begun)
+    expect(textsOf(mesh.folder)).toEqual({ model: 'nas' })
+
+    await restore(mesh, order === 'in order' ? 2 : 1)
+
+    expect(textsOf(mesh.folder)).toEqual({ model: 'nas', 'model.from-attic-1': 'attic' })
+  },
+)
+
+test('an edit that a later command has gone on from is not displaced by an earlier one', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { code: 'old' })
+  const slow = await mesh.begin('attic', await mesh.submit())
+  write(mesh.folder, { code: 'edited' })
+  await mesh.run('nas', (copy) => write(copy, { code: 'EDITED' }))
+  write(slow.folder, { code: 'OLD' })
+  await mesh.end(slow)
+  await mesh.fetch(slow)
+  expect(textsOf(mesh.folder)).toEqual({ code: 'EDITED', 'code.from-attic-1': 'OLD' })
+})
+
+test('displaced files expire after 30 days of the node, except a database', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { '.gitignore': 'a\ndb\n', a: 'trial', db: `${SQLITE_HEADER}mine` })
+  await mesh.run('attic', (copy) => write(copy, { a: 'new', db: `${SQLITE_HEADER}new` }))
+  const saved = join(mesh.root, 'desk/displaced')
+  const listAfter = async (ms: number) => {
+    const clockSpans = [{ fromUnixMs: Date.now() - 1000, toUnixMs: Date.now() + ms }]
+    await mesh.call('desk', 'cleanUp', {
+      executions: [],
+      workspaces: [],
+      tasks: [],
+      copiesMin: 0,
+      clockSpans,
+    })
+    return Object.keys(textsOf(saved))
+  }
+  expect(await listAfter(LIMITS.displacedKeptMs - 60_000)).toEqual(['1/a', '1/db'])
+  expect(await listAfter(LIMITS.displacedKeptMs + 60_000)).toEqual(['1/db'])
+})
+
+/** Gives every file another inode, and a time that is an hour later. */
+function remount(folder: string): void {
+  renameSync(folder, `${folder}.old`)
+  cpSync(`${folder}.old`, folder, { recursive: true })
+  for (const entry of walk(`${folder}.old`))
+    if (entry.kind === 'file') utimesSync(join(folder, entry.path), 0, entry.mtimeMs / 1000 + 3600)
+  rmSync(`${folder}.old`, { recursive: true })
+}
+
+test('F13: after a remount, a large file is no conflict, and ignored results are still uploaded', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { '.gitignore': 'out\n', large: Buffer.alloc(LIMITS.mergedTextBytesMax + MiB, 1) })
+  await mesh.run('attic', rewrite({ 'out/0': 'first', 'out/1': 'first' }))
+  const begun = await mesh.begin('attic', await mesh.submit())
+  const waiting = await mesh.submit()
+  remount(mesh.folder)
+  const later = await mesh.submit()
+  write(begun.folder, { large: 'second', 'out/0': 'second' })
+  await mesh.end(begun)
+
+  const { beside, displaced } = await mesh.fetch(begun)
+
+  expect([beside, displaced]).toEqual([[], undefined])
+  for (const task of [waiting, later])
+    expect(textsOf((await mesh.begin('nas', task)).folder)).toEqual({
+      large: 'second',
+      'out/0': 'second',
+      'out/1': 'first',
+    })
+})
+
+test('F14: an inode of 64 bits fits into a manifest, and still identifies its file', () => {
+  const stats = Object.assign(statSync(import.meta.filename), { ino: 0xfedcba9876543000 })
+  const [entry] = decodeManifest(encodeManifest([fileEntry(stats, 'a', 0)]))
+  expect(entry?.kind === 'file' && haveSameStamps(entry, stats)).toBe(true)
+})
