@@ -33,6 +33,23 @@ describe.runIf(canMountForeignDisks())('2 real nodes', () => {
     },
   )
 
+  it.each(['exfat', 'sshfs', 'mergerfs'] as const)(
+    'F2, F13: on %s, results and fetched files are known after a remount',
+    async (kind) => {
+      const { user, disk } = openOn(kind)
+      const server = await user.out(
+        `echo out >.gitignore; R sh -c 'mkdir out; echo 1 | tee out/1 >out/2'
+        populi submit --files --on attic --restart always -- sh -c 'echo server | tee out/model; exec sleep 999'`,
+      )
+      await user.until(`populi logs ${server}`, 'server')
+      await user.does(`populi cancel ${server}; populi wait -q ${server} || :; populi files ${server} --get`)
+      disk.unmount()
+      disk.mount()
+      const script = `R sh -c 'cat out/model; rm out/2; echo new >out/model'; ls out; cat out/model`
+      expect(await user.out(script)).toBe('server\n1\nmodel\nnew')
+    },
+  )
+
   it('F1: a trial leaves an external disk, and comes back', async () => {
     const { user } = openOn('exfat')
     const script = `echo out >.gitignore; mkdir out; echo trial >out/0; R sh -c 'mkdir out; echo real >out/0'

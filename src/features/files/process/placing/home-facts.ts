@@ -116,8 +116,10 @@ export class HomeFacts {
     const { sent, history, deletes, displaces = false } = this.request
     const [local, base, isInPlace] = [moved ?? this.at(path), sent.get(path), moved === undefined]
     const here = statIfExists(local)
-    const writer = this.writerOf(path, here)
     const placed = history?.placed.get(path)
+    // On mergerfs, a move changes the inode. The size and time still show an edit.
+    if (here && !isInPlace) here.ino = localStampsOf(placed)?.ino ?? here.ino
+    const writer = this.writerOf(path, here)
     const mayAppend =
       history?.source.growsInPlace === true &&
       (placed?.early !== undefined || (history.source.isLive === true && isFile(base)))

@@ -23,7 +23,10 @@ export function isUnchangedSinceUpload(
   if (sent?.kind === 'link')
     return here.isSymbolicLink() && toPortableLinkTarget(path, readlinkSync(location), roots) === sent.target
   if (sent?.kind !== 'file' || !here.isFile() || here.size !== sent.size) return false
-  const hasSameStamps = haveSameStamps(here, { ...sent, ctimeMs: (isMoved ? here : sent).ctimeMs })
+  const hasSameStamps = haveSameStamps(
+    here,
+    isMoved ? { ...sent, ctimeMs: here.ctimeMs, ino: here.ino } : sent,
+  )
   return (hasSameStamps && !sent.isFresh) || (sent.sha256 !== undefined && sha256Of(location) === sent.sha256)
 }
 
