@@ -34,6 +34,10 @@ export const pythonEnvironmentSchema = z.object({
   python: optional(z.object({ version: z.string().regex(/^3\.\d{1,3}t?$/), isPinned: z.boolean() })),
   /** In the user's order, and without credentials. */
   indexes: optional(z.array(indexSchema).max(LIMITS.environmentIndexesMax)),
+  /** The folders of `--find-links` on the machine where the task was typed. */
+  linkFolders: optional(z.array(path).max(LIMITS.environmentIndexesMax)),
+  /** Set by the node: the compiled modules of editable packages, as paths in the uploaded folder. */
+  extensions: optional(z.array(path).max(LIMITS.uploadedPackageFilesMax)),
   /** Set by the node, compressed: what is installed. */
   packages: optional(z.string()),
   /** Set by the node, compressed: the packages that came from no index. */

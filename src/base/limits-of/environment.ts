@@ -6,6 +6,8 @@ export const ENVIRONMENT_LIMITS = {
   environmentPackagesMax: 5000,
   /** Package indexes of one environment. With more, the task is refused. */
   environmentIndexesMax: 64,
+  /** Requirements files that include each other, in which indexes are looked for. With more, the task is refused. */
+  requirementFilesMax: 200,
   /** The compressed files of the packages that came from no index. Every record of the task has them. A package that does not fit is named. */
   uploadedPackagesBytesMax: 256 * KiB,
   /** The files of one such package. One with more is named. */

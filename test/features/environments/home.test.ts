@@ -1,5 +1,5 @@
 /** Which environment a command gets, and what is recorded of it. */
-import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
@@ -132,6 +132,82 @@ test('a package of git keeps its commit and loses its token, and a loose path le
     ],
     local: { files: [['site/populi-path-0.pth', '@populi-folder@']] },
   })
+})
+
+test('a legacy install is uploaded or named, and never looked up on an index', async () => {
+  write({
+    [`p/.venv/${SITE}/fork-1.0-py3.12.egg-info/installed-files.txt`]: '../fork.py\n../../../../bin/fork\n',
+    [`p/.venv/${SITE}/fork.py`]: 'MINE = 1',
+    'p/.venv/bin/fork': `#!${root}/p/.venv/bin/python\nmain()`,
+    [`p/.venv/${SITE}/fast-2.egg-info/installed-files.txt`]: '../fast.so\n',
+    [`p/.venv/${SITE}/zipped-3-py3.12.egg`]: '',
+  })
+  expect(await record('p/.venv')).toMatchObject({
+    packages: [{ name: 'numpy' }],
+    local: {
+      files: [
+        ['site/fork.py', 'MINE = 1'],
+        ['bin/fork', '#!/usr/bin/env python\nmain()'],
+      ],
+      absent: [expect.stringMatching(/^fast .*--use-pep517/), expect.stringMatching(/^zipped /)],
+    },
+  })
+})
+
+test('a legacy editable install keeps its scripts and metadata', async () => {
+  const script = "# EASY-INSTALL-ENTRY-SCRIPT: 'my-old','console_scripts','old'\n"
+  write({
+    [`p/.venv/${SITE}/my-old.egg-link`]: `${root}/p/src\n../`,
+    [`p/.venv/${SITE}/easy-install.pth`]: `${root}/p/src\n`,
+    'p/src/my_old.egg-info/PKG-INFO': 'Name: my-old\n',
+    'p/.venv/bin/old': script,
+  })
+  expect((await record('p/.venv')).local).toMatchObject({
+    files: [
+      ['site/my_old.egg-info/PKG-INFO', 'Name: my-old\n'],
+      ['bin/old', script],
+      ['site/populi-my-old.pth', '@populi-folder@/src'],
+    ],
+  })
+})
+
+test('the compiled modules of an editable install are found, also after its record is cached', async () => {
+  write({
+    [`p/.venv/${SITE}/mine.egg-link`]: `${root}/p\n.`,
+    'p/src/mine/__init__.py': '',
+    'p/build/other.so': '',
+  })
+  const recorder = new EnvironmentRecorder(() => Number.MAX_SAFE_INTEGER)
+  const list = async () =>
+    (await recorder.record({ prefix: join(root, 'p/.venv') }, join(root, 'p'))).extensions
+  expect(await list()).toBeUndefined()
+  write({ 'p/src/mine/_fast.so': '' })
+  expect(await list()).toEqual(['src/mine/_fast.so'])
+})
+
+test('packages that overwrite each other keep the order of their installation', async () => {
+  for (const [name, time] of Object.entries({ a: 2, b: 1 })) {
+    write({ [`p/.venv/${SITE}/${name}-1.dist-info/RECORD`]: `cv2/cv2.so,sha256=${name},1\r\n` })
+    utimesSync(join(root, `p/.venv/${SITE}/${name}-1.dist-info`), time, time)
+  }
+  expect((await record('p/.venv')).overlapping).toEqual(['b', 'a'])
+})
+
+test('an included requirements file gives its index, and a package of its wheel folder is uploaded', async () => {
+  write({
+    'p/requirements.txt': '-r requirements/base.txt\n',
+    'p/requirements/base.txt':
+      '-r ../requirements.txt\n--extra-index-url https://corp\n--find-links wheels\n',
+    'p/wheels/own-1.0-py3-none-any.whl': '',
+    'p/wheels/numpy-2.1.0-cp312-cp312-manylinux2014_x86_64.whl': '',
+    [`p/.venv/${SITE}/own-1.0.dist-info/RECORD`]: 'own.py,,\n',
+    [`p/.venv/${SITE}/own.py`]: 'X = 1',
+  })
+  const found = (await find('python', activated())) ?? {}
+  expect(found.indexes).toContainEqual({ kind: 'extra', url: 'https://corp' })
+  const { packages = '', local = '' } = await new EnvironmentRecorder(() => 0).record(found, join(root, 'p'))
+  expect(unpack(installedSchema, packages).packages).toMatchObject([{ name: 'numpy' }])
+  expect(unpack(localPackagesSchema, local).files).toContainEqual(['site/own.py', 'X = 1'])
 })
 
 test("conda's own Python packages are not taken from PyPI", async () => {

@@ -59,7 +59,7 @@ export async function findEnvironment(
     ...(named !== undefined && { isNamed: true }),
     ...((asked ?? named) !== undefined && launcher && { launcher }),
     ...(needed.length > 0 && { tools: needed }),
-    indexes: await readIndexes(shell, prefix, [cwd, project]),
+    ...(await readIndexes(shell, prefix, [cwd, project])),
   }
 }
 

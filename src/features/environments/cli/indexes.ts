@@ -1,7 +1,8 @@
 /** Reads the package indexes that pip, uv and Poetry use at home. */
 
+import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { checkLimit, LIMITS, type PythonEnvironment, tryOrUndefined } from '../../../base/index.ts'
 import type { CliIo } from '../../../cli/index.ts'
 import { dropCredentials } from '../core/credentials.ts'
@@ -33,12 +34,12 @@ export async function readIndexes(
   { env }: Pick<CliIo, 'env'>,
   prefix: string,
   folders: readonly string[],
-): Promise<Index[]> {
+): Promise<Pick<PythonEnvironment, 'indexes' | 'linkFolders'>> {
   const home = env['HOME'] ?? homedir()
   const config = env['XDG_CONFIG_HOME'] || join(home, '.config')
   const own = [...new Set(folders)]
   const ofPip = [
-    ...own.map((one) => join(one, 'requirements.txt')),
+    ...listRequirementFiles(own),
     env['PIP_CONFIG_FILE'] ?? [],
     [
       prefix,
@@ -53,24 +54,53 @@ export async function readIndexes(
     join(config, 'uv/uv.toml'),
     '/etc/uv/uv.toml',
   ]
+  // pip looks for a relative folder beside the file that names it, and then in the working directory.
+  const locate = (found: readonly Index[], bases: readonly string[]): Index[] =>
+    found.flatMap((one) => {
+      if (isRemote(one)) return { ...one, url: dropCredentials(one.url) }
+      const path = one.url.replace(/^file:(\/\/)?/, '').replace(/^~(?=\/)/, () => home)
+      const url = bases.map((base) => resolve(base, path)).find((folder) => existsSync(folder))
+      return url === undefined ? [] : { ...one, url }
+    })
+  const readToml = async (path: string): Promise<Index[]> =>
+    locate(await parseToml(readSmallText(path)), [dirname(path)])
   const all = [
-    ...Object.entries(VARIABLES).flatMap(([name, kind]) => parseUrls(kind, env[name])),
-    ...(await Promise.all(ofUv.map((path) => parseToml(readSmallText(path))))).flat(),
-    ...ofPip.flatMap((path) => parsePipOptions(readSmallText(path))),
-  ].map((one) => ({ ...one, url: dropCredentials(one.url) }))
+    ...Object.entries(VARIABLES).flatMap(([name, kind]) => locate(parseUrls(kind, env[name]), own)),
+    ...(await Promise.all(ofUv.map(readToml))).flat(),
+    ...ofPip.flatMap((path) => locate(parsePipOptions(readSmallText(path)), [dirname(path), ...own])),
+  ]
   const unique = all.filter(
     (one, at) =>
       at ===
       all.findIndex(({ url, kind }) => url === one.url || (kind === 'default' && one.kind === 'default')),
   )
   checkLimit('the number of package indexes', unique.length, LIMITS.environmentIndexesMax)
-  return unique
+  const linkFolders = unique.flatMap((one) => (isRemote(one) ? [] : one.url))
+  return { indexes: unique.filter(isRemote), ...(linkFolders.length > 0 && { linkFolders }) }
 }
 
-/** A folder of this machine is of no use to a worker. */
+const isRemote = ({ url }: Index): boolean => /^https?:/.test(url)
+
+/** Each `requirements.txt`, and the files that it includes with `-r` or `-c`. */
+function listRequirementFiles(folders: readonly string[]): string[] {
+  const files = new Set(folders.map((one) => join(one, 'requirements.txt')))
+  // A set's iterator also visits what is added meanwhile.
+  for (const file of files) {
+    const lines = readSmallText(file).matchAll(
+      /^\uFEFF?[ \t]*(?:-[rc]|--requirement|--constraint)[ \t=]*(\S+)/gm,
+    )
+    for (const [, path = ''] of lines) files.add(resolve(dirname(file), path))
+    checkLimit('the number of requirements files', files.size, LIMITS.requirementFilesMax)
+  }
+  return [...files]
+}
+
+/** Only `--find-links` may name a folder. */
 const parseUrls = (kind: Index['kind'], value: unknown, name?: unknown): Index[] =>
   Array.from(
-    `${[value ?? []].flat().join(' ')}`.matchAll(/(?:([\w.-]+)=)?(https?:\/\/[^\s,]+)/g),
+    `${[value ?? []].flat().join(' ')}`.matchAll(
+      kind === 'links' ? /(?:([\w.-]+)=)?([^\s,]+)/g : /(?:([\w.-]+)=)?(https?:\/\/[^\s,]+)/g,
+    ),
     ([, own, url = '']) => {
       const given = own ?? name
       return { kind, url, ...(typeof given === 'string' && /^[\w.-]{1,100}$/.test(given) && { name: given }) }

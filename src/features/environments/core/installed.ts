@@ -34,6 +34,8 @@ export const installedSchema = z.object({
   platform: z.string(),
   packages: z.array(packageSchema).max(LIMITS.environmentPackagesMax),
   conda: z.array(condaPackageSchema).max(LIMITS.environmentPackagesMax).optional(),
+  /** The packages that overwrite files of each other, in the order of their installation. */
+  overlapping: z.array(name).max(LIMITS.environmentPackagesMax).optional(),
 })
 export type Installed = z.output<typeof installedSchema>
 

@@ -21,10 +21,13 @@ export function create(host: Host): FeatureParts<Record<never, never>, Environme
     handlers: {},
     start: () => void present(host.use(filesFeature), 'the feature files').kept.caches.push(worker.store),
     // A retry takes the environment as it is now, like its folder.
-    prepare: async (request) =>
-      request.environment === undefined || request.sameCodeAs
-        ? request
-        : { ...request, environment: await record(request) },
+    prepare: async (request) => {
+      if (request.environment === undefined || request.sameCodeAs) return request
+      const [environment, { folder }] = [await record(request), request]
+      if (folder === undefined || environment?.extensions === undefined) return { ...request, environment }
+      const alsoIfThere = [...new Set([...(folder.alsoIfThere ?? []), ...environment.extensions])]
+      return { ...request, environment, folder: { ...folder, alsoIfThere } }
+    },
     steps: (init) => worker.listSteps(init),
     service: {
       listVersions: async (request, isNow) => {

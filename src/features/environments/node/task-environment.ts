@@ -186,7 +186,7 @@ export class TaskEnvironment {
     const notices = [
       ...(this.failure ?? []),
       ...(this.entry?.notices ?? []),
-      ...notice('environment.incomplete', { node, packages: absent }),
+      ...notice('environment.incomplete', { node, packages: [...absent, ...this.listUnusable()] }),
     ]
     const output = buildActivationOutput(activation, change)
     return {
@@ -196,6 +196,18 @@ export class TaskEnvironment {
       notices: formatNoticeLines(notices),
       saved: { environment: JSON.stringify(activation) },
     }
+  }
+
+  /** The compiled modules of editable packages that cannot be imported here. Many packages then fall back to Python code without a word. */
+  private listUnusable(): string[] {
+    const { extensions = [] } = this.init.environment
+    const platform = this.entry && this.installed?.platform
+    if (platform === undefined || platform === `${process.platform}-${process.arch}`) return []
+    return this.init.command.files?.setup
+      ? []
+      : extensions.map(
+          (path) => `${path} (it is compiled for ${platform}; a setup can compile it on the worker)`,
+        )
   }
 
   /** The layer takes the place that the environment has at home, so that scripts find it, unless a command has made its own there. */

@@ -70,7 +70,8 @@ export class EnvironmentBuilder {
       }
       if (installed.conda) await buildConda(request, installed.conda)
       else await this.createVenv(installer, installed.python, builder)
-      if (installed.packages.length > 0) await new PipBuild(request).install(installed.packages)
+      if (installed.packages.length > 0)
+        await new PipBuild(request).install(installed.packages, installed.overlapping)
       // What a task installs goes into its layer. A guest could not save its bytecode later.
       if (installed.conda)
         await installer.run(['sh', '-c', 'printf "[install]\\nuser = true\\n" >env/pip.conf'])

@@ -47,7 +47,7 @@ export class PipBuild {
   }
 
   /** @throws CodedError `environment.build_failed` */
-  async install(packages: readonly Package[]): Promise<void> {
+  async install(packages: readonly Package[], overlapping: readonly string[] = []): Promise<void> {
     const { target, isSamePlatform, absent, withoutGpu } = this.request
     const family = packages.some((one) => one.name === 'torch' && isOfTorch(one))
       ? packages.filter(isOfTorch)
@@ -55,10 +55,15 @@ export class PipBuild {
     const isExact = isSamePlatform && (target === undefined || isTorchFor(packages, target))
     const isLeft = (one: Package): boolean =>
       family.includes(one) || (family.length > 0 && !isExact && isGpuRuntime(one))
-    const failed = await this.installMost(packages.filter((one) => !isLeft(one)))
+    const rest = packages.filter((one) => !isLeft(one))
+    const failed = await this.installMost(rest.filter(({ name }) => !overlapping.includes(name)))
     if (family.length > 0 && !(isExact && (await this.installSameTorch(family))))
       await this.chooseTorch(family)
     for (const one of failed) await this.installAlone(one)
+    // uv installs the packages of one call in any order.
+    for (const name of overlapping)
+      for (const one of await this.installMost(rest.filter((other) => other.name === name)))
+        await this.installAlone(one)
     if (!isSamePlatform) {
       const result = await this.resolve(await this.listInstalled(), [])
       if (!result.isOk) absent.set('the dependencies for Linux', summarizeFailure(result.output))

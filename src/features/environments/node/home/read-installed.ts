@@ -2,7 +2,8 @@
 
 import { existsSync } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { homedir } from 'node:os'
+import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { z } from 'zod'
 import { CodedError, checkLimit, LIMITS } from '../../../../base/index.ts'
@@ -14,12 +15,14 @@ import {
   normalizeName,
   type Package,
 } from '../../core/installed.ts'
+import { orderOverlapping, readIfExists } from './installed-files.ts'
 
 /** A package that came from a folder or file of this machine. */
 export interface LocalPackage {
   readonly name: string
-  /** Its `.dist-info` folder. */
+  /** Its `.dist-info` or `.egg-info` folder, or its `.egg-link` file. */
   readonly info: string
+  /** The same as `info` if its origin is unknown. */
   readonly source: string
   readonly isEditable: boolean
 }
@@ -30,6 +33,8 @@ export interface HomeEnvironment {
   /** Its `site-packages` comes first. These change with every installation. */
   readonly folders: readonly string[]
 }
+
+const METADATA = /^(\w[^-]*)-([^-]+).*\.(dist-info|egg-info|egg)$/
 
 /** PEP 610. */
 const directUrlSchema = z.object({
@@ -49,42 +54,37 @@ const condaRecordSchema = z.object({
   files: z.array(z.string()).default([]),
 })
 
-export const readIfExists = (path: string): Promise<string> =>
-  readFile(path, 'utf8').catch((cause: NodeJS.ErrnoException) => {
-    if (cause.code === 'ENOENT' || cause.code === 'ENOTDIR') return ''
-    throw cause
-  })
-
-/** @throws the errors of `node:fs` and of JSON, and CodedError `limit.exceeded` */
-export async function readInstalled(prefix: string): Promise<HomeEnvironment> {
+/** @param linkFolders those of `--find-links`. @throws the errors of `node:fs` and of JSON, and CodedError `limit.exceeded` */
+export async function readInstalled(
+  prefix: string,
+  linkFolders: readonly string[],
+): Promise<HomeEnvironment> {
   const config = await readIfExists(join(prefix, 'pyvenv.cfg'))
   const python = await findPythonVersion(prefix, config)
   const toSite = (root: string): string => join(root, `lib/python${python}/site-packages`)
   const home = /^include-system-site-packages *= *true/im.test(config) && /^home *= *(.+)$/m.exec(config)?.[1]
   const roots = home ? [prefix, dirname(home.trim())] : [prefix]
   const sites = [
-    ...roots.map(toSite),
+    ...(home ? roots.toSpliced(1, 0, join(homedir(), '.local')) : roots).map(toSite),
     ...(roots[1] === '/usr' ? [`/usr/local/lib/python${python}/dist-packages`] : []),
   ].filter((one) => existsSync(one))
   const meta = roots.map((root) => join(root, 'conda-meta')).find((one) => existsSync(one))
   const conda = meta === undefined ? undefined : await readConda(meta)
   const [packages, local] = [new Map<string, Package>(), new Map<string, LocalPackage>()]
+  const [archives, infos] = [await listArchives(linkFolders), new Map<string, string>()]
   for (const site of sites)
     for (const entry of (await readdir(site)).sort()) {
-      const [, text, version = ''] = /^(\w[^-]*)-([^-]+).*\.(dist|egg)-info$/.exec(entry) ?? []
+      const [, text, version = ''] = METADATA.exec(entry) ?? /^(\w.*)\.egg-link$/.exec(entry) ?? []
       const [name, info] = [normalizeName(text ?? ''), join(site, entry)]
       if (text === undefined || conda?.infos.has(info) || packages.has(name) || local.has(name)) continue
-      const origin = await readIfExists(join(info, 'direct_url.json'))
-      const direct = origin === '' ? undefined : directUrlSchema.parse(JSON.parse(origin))
-      const one = { name, version, ...(direct && { url: formatUrl(direct) }) }
-      if (isValidPackage(one)) packages.set(name, one)
+      const one = await readPackage({ name, version }, info, archives)
+      if ('source' in one) local.set(name, one)
       else {
-        const source = direct?.url.startsWith('file:')
-          ? join(fileURLToPath(direct.url), direct.subdirectory ?? '')
-          : info
-        local.set(name, { name, info, source, isEditable: direct?.dir_info?.editable === true })
+        packages.set(name, one)
+        if (site === sites[0]) infos.set(name, info)
       }
     }
+  const overlapping = await orderOverlapping(infos)
   checkLimit(
     'the number of packages',
     packages.size + local.size + (conda?.packages.length ?? 0),
@@ -92,10 +92,52 @@ export async function readInstalled(prefix: string): Promise<HomeEnvironment> {
   )
   const platform = `${process.platform}-${process.arch}`
   return {
-    installed: { python, platform, packages: [...packages.values()], conda: conda?.packages },
+    installed: {
+      python,
+      platform,
+      packages: [...packages.values()],
+      conda: conda?.packages,
+      overlapping: overlapping.length > 0 ? overlapping : undefined,
+    },
     local: [...local.values()],
-    folders: [toSite(prefix), ...sites, ...(meta ? [meta] : []), prefix],
+    folders: [toSite(prefix), ...sites, ...(meta ? [meta] : []), ...linkFolders, prefix],
   }
+}
+
+async function readPackage(
+  { name, version }: Package,
+  info: string,
+  archives: ReadonlyMap<string, string>,
+): Promise<Package | LocalPackage> {
+  if (info.endsWith('.egg-link')) {
+    const lines = (await readFile(info, 'utf8')).split(/\r?\n/)
+    return { name, info, source: resolve(dirname(info), ...lines), isEditable: true }
+  }
+  const origin = await readIfExists(join(info, 'direct_url.json'))
+  const direct = origin === '' ? undefined : directUrlSchema.parse(JSON.parse(origin))
+  const one = { name, version, ...(direct && { url: formatUrl(direct) }) }
+  const file = direct?.url.startsWith('file:')
+    ? join(fileURLToPath(direct.url), direct.subdirectory ?? '')
+    : undefined
+  const source = direct ? file : archives.get(`${name} ${version}`)
+  // `setup.py install`, which pip ran until version 23.1, leaves the same files for an index, a folder and git.
+  return source === undefined && info.endsWith('.dist-info') && isValidPackage(one)
+    ? one
+    : { name, info, source: source ?? info, isEditable: direct?.dir_info?.editable === true }
+}
+
+/** @returns their paths by name and version. Wheels for manylinux or macOS are left out, because those are downloads from an index. */
+async function listArchives(folders: readonly string[]): Promise<ReadonlyMap<string, string>> {
+  const archives = new Map<string, string>()
+  for (const folder of folders)
+    for (const file of await readdir(folder).catch(() => [])) {
+      const [, name, version] =
+        /^([^-]+)-([^-]+)-.*-(?:any|linux_\w+)\.whl$/.exec(file) ??
+        /^(.+)-([^-]+)\.(?:tar\.gz|zip)$/.exec(file) ??
+        []
+      if (name !== undefined) archives.set(`${normalizeName(name)} ${version}`, join(folder, file))
+    }
+  return archives
 }
 
 async function findPythonVersion(prefix: string, config: string): Promise<string> {

@@ -9,7 +9,8 @@ import { basename, dirname, join, relative, resolve } from 'node:path'
 import { checkLimit, formatSize, LIMITS } from '../../../../base/index.ts'
 import { type LocalPackages, PLACEHOLDERS } from '../../core/installed.ts'
 import { pack } from '../packing.ts'
-import { type HomeEnvironment, type LocalPackage, readIfExists } from './read-installed.ts'
+import { listInstalledFiles, readEggLink, readIfExists } from './installed-files.ts'
+import type { HomeEnvironment, LocalPackage } from './read-installed.ts'
 
 type Files = LocalPackages['files']
 
@@ -17,6 +18,9 @@ type Files = LocalPackages['files']
 const INTERPRETER = /^#!(.*python.*\n|\/bin\/sh\n'''exec'.*\n' '''\n)/
 const NOT_SOURCES = /^(\.|__pycache__$|node_modules$|build$|dist$|tests?$|docs?$|v?env$)/
 const BINARY = /\.(so|dylib)(\.|$)/
+const TAGGED_MODULE = /\.(cpython-[^.]+|abi3)\.so$/
+const SOURCE_ROOTS = ['.', 'src', 'python', 'lib']
+const NOT_NEEDED = /\.pyc$|\.dist-info\/(RECORD$|licenses\/|sboms\/|uv_)|\.egg-info\/SOURCES\.txt$/
 /** Source code shrinks to about a fifth. */
 const READ_BYTES_MAX = 8 * LIMITS.uploadedPackagesBytesMax
 
@@ -34,19 +38,28 @@ export async function readLocalPackages(
   const loose = (await listLoosePaths(site)).filter(
     (path) => !local.some(({ source }) => isBelow(path, source)),
   )
+  const { known = [], unknown = [] } = Object.groupBy(
+    local.map((one) => ({ ...one, read: () => readPackage(one, folder) })),
+    ({ info, source }) => (info === source ? 'unknown' : 'known'),
+  )
   const packages = [
-    ...local.map((one) => ({ ...one, read: () => readPackage(one, folder) })),
+    ...known,
     ...loose.map((source, at) => ({
       name: basename(source),
       source,
       read: () => readLoosePath(`path-${at}`, source, folder),
     })),
+    ...unknown,
   ]
   for (const { name, source, read } of packages) {
     const files = await read().catch(() => undefined)
     const fits =
       files && Buffer.byteLength(pack([all.files, files]), 'base64') <= LIMITS.uploadedPackagesBytesMax
     if (fits) all.files.push(...files)
+    else if (unknown.some((one) => one.source === source))
+      all.absent.push(
+        `${name} (its origin is not recorded; install it again with \`pip install --force-reinstall --no-deps --use-pep517\`)`,
+      )
     else if (folder !== undefined && isBelow(source, folder) && !isBelow(source, site))
       all.sources.push(relative(folder, source) || '.')
     else
@@ -81,24 +94,50 @@ async function readPackage(
   folder: string | undefined,
 ): Promise<Files | undefined> {
   const site = dirname(info)
-  const listed = (await readFile(join(info, 'RECORD'), 'utf8'))
-    .split(/\r?\n/)
-    .flatMap((line) => /^"?(.+?)"?,[^,]*,\d*$/.exec(line)?.[1] ?? [])
-    .map((path) => resolve(site, path))
-    .filter((path) => !/\.pyc$|\.dist-info\/(RECORD$|licenses\/|sboms\/|uv_)/.test(path))
+  const link = info.endsWith('.egg-link') ? await readEggLink(info) : undefined
+  const listed = (link?.scripts ?? (await listInstalledFiles(info))).filter((path) => !NOT_NEEDED.test(path))
+  const metadata = link?.metadata.filter((path) => !NOT_NEEDED.test(path)) ?? []
   const isOutside = isEditable && !isBelow(source, folder)
   const files = await readFiles([
     ...nameFiles(listed, site, 'site'),
+    ...nameFiles(metadata, link?.root ?? site, 'site'),
     ...nameFiles(listed, resolve(site, '../../../bin'), 'bin'),
     ...nameFiles(isOutside ? await listSources(source) : [], source, `src/${name}`),
   ])
   const [from, to] = isOutside ? [source, `${PLACEHOLDERS.layer}/src/${name}`] : [folder, PLACEHOLDERS.folder]
-  return files?.map(([path, text]) => {
-    if (path.startsWith('bin/')) return [path, text.replace(INTERPRETER, '#!/usr/bin/env python\n')]
-    if (path.endsWith('.dist-info/METADATA')) return [path, text.replace(/\r?\n\r?\n.*/s, '\n')]
-    const namesSources = isEditable && from !== undefined && path.startsWith('site/')
-    return [path, namesSources ? text.replaceAll(toLatin1(from), to) : text]
+  if (files === undefined) return undefined
+  if (link) files.push([`site/populi-${name}.pth`, toLatin1(link.root)])
+  else if (info.endsWith('.dist-info')) {
+    // Without this list, pip and uv cannot replace the package in the layer.
+    const record = `${basename(info)}/RECORD`
+    const paths = files.flatMap(([path]) => (path.startsWith('site/') ? path.slice('site/'.length) : []))
+    files.push([`site/${record}`, toLatin1([...paths, record].map((path) => `"${path}",,\n`).join(''))])
+  }
+  return files.map(([path, text]) => {
+    if (/-info\/(METADATA|PKG-INFO)$/.test(path)) return [path, text.replace(/\r?\n\r?\n.*/s, '\n')]
+    const own = path.startsWith('bin/') ? text.replace(INTERPRETER, '#!/usr/bin/env python\n') : text
+    const namesSources = isEditable && from !== undefined && !path.startsWith('src/')
+    return [path, namesSources ? own.replaceAll(toLatin1(from), to) : own]
   })
+}
+
+/** The compiled modules that editable installs have put beside their sources, where git ignores them. @returns paths in `folder`. */
+export async function listExtensions({ local }: HomeEnvironment, folder: string): Promise<string[]> {
+  const roots = local.flatMap(({ source, isEditable }) =>
+    isEditable && isBelow(source, folder) ? SOURCE_ROOTS.map((name) => join(source, name)) : [],
+  )
+  const folders = new Set(roots)
+  const found: string[] = []
+  // A set's iterator also visits what is added meanwhile.
+  for (const path of folders)
+    for (const entry of await readdir(path, { withFileTypes: true }).catch(() => [])) {
+      const inner = join(path, entry.name)
+      if (entry.isDirectory() && existsSync(join(inner, '__init__.py'))) folders.add(inner)
+      else if (entry.isFile() && (roots.includes(path) ? TAGGED_MODULE : BINARY).test(entry.name))
+        found.push(relative(folder, inner))
+    }
+  checkLimit('the compiled files of editable packages', found.length, LIMITS.uploadedPackageFilesMax)
+  return found.sort()
 }
 
 /** Pairs the paths below `from` with those that they get in the layer. */

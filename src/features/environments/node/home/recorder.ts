@@ -4,7 +4,7 @@ import { statSync } from 'node:fs'
 import { CodedError, describeFileError, LIMITS, type PythonEnvironment } from '../../../../base/index.ts'
 import { pack } from '../packing.ts'
 import { type HomeEnvironment, readInstalled } from './read-installed.ts'
-import { readLocalPackages } from './read-local.ts'
+import { listExtensions, readLocalPackages } from './read-local.ts'
 
 type Recorded = Pick<PythonEnvironment, 'packages' | 'local'>
 
@@ -33,10 +33,13 @@ export class EnvironmentRecorder {
 
   /** @param folder the uploaded one. @throws CodedError `environment.unreadable`, `limit.exceeded` */
   async record(environment: PythonEnvironment, folder: string | undefined): Promise<PythonEnvironment> {
-    const { prefix } = environment
+    const { prefix, linkFolders = [] } = environment
     if (prefix === undefined) return environment
     try {
-      return { ...environment, ...(await this.read(prefix, folder)) }
+      const { home, recorded } = await this.read(prefix, linkFolders, folder)
+      // A compiler makes these without an installation.
+      const extensions = folder === undefined ? [] : await listExtensions(home, folder)
+      return { ...environment, ...recorded, extensions: extensions.length > 0 ? extensions : undefined }
     } catch (cause) {
       if (cause instanceof CodedError) throw cause
       throw new CodedError(
@@ -47,12 +50,16 @@ export class EnvironmentRecorder {
     }
   }
 
-  private async read(prefix: string, folder: string | undefined): Promise<Recorded> {
-    const [key, beganUnixMs] = [`${prefix}\0${folder}`, this.readUnixMs()]
+  private async read(
+    prefix: string,
+    linkFolders: readonly string[],
+    folder: string | undefined,
+  ): Promise<{ home: HomeEnvironment; recorded: Recorded }> {
+    const [key, beganUnixMs] = [[prefix, folder, ...linkFolders].join('\0'), this.readUnixMs()]
     const known = this.readings.get(key)
     const isCurrent = known !== undefined && known.stamp === readStamp(known.home)
-    if (isCurrent && known.recorded) return known.recorded
-    const home = isCurrent ? known.home : await readInstalled(prefix)
+    if (isCurrent && known.recorded) return { home: known.home, recorded: known.recorded }
+    const home = isCurrent ? known.home : await readInstalled(prefix, linkFolders)
     const local = await readLocalPackages(home, folder)
     const hasLocal = local.files.length + local.sources.length + local.absent.length > 0
     const recorded = { packages: pack(home.installed), local: hasLocal ? pack(local) : undefined }
@@ -61,6 +68,6 @@ export class EnvironmentRecorder {
     if (this.readings.size >= LIMITS.rememberedEnvironmentsMax) this.readings.clear()
     if (stamp.split(',').every((ms) => Number(ms) < beganUnixMs - SETTLED_MS))
       this.readings.set(key, { home, stamp, recorded: hasSources ? undefined : recorded })
-    return recorded
+    return { home, recorded }
   }
 }
