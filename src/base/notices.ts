@@ -30,6 +30,10 @@ export const NOTICES = {
     'environment.not_built':
       '{node} could not build your Python environment: {cause}. The command runs without it{difference}',
     'environment.incomplete': 'on {node}, your Python environment lacks {packages}',
+    'environment.other_path':
+      'a script names {path}, which on {node} is not in your Python environment; `$VIRTUAL_ENV` or `$CONDA_PREFIX` names its folder there',
+    'environment.unsent_variables':
+      'the command lacks these variables of your conda environment: {names}; `--env {first}` passes one',
     'environment.old_node':
       '{node} needs an update for your Python environment, so the command has the packages of its worker',
     'environment.no_gpu': 'on {node}, {packages} cannot use the GPU of this task: {cause}',

@@ -29,6 +29,16 @@ export const pythonEnvironmentSchema = z.object({
   isNamed: optional(z.boolean()),
   /** The first words of the command, such as `poetry run`, which only activate it. */
   launcher: optional(z.array(z.string())),
+  /** The command that the word after the launcher stands for, as in `[scripts]` of a Pipfile. */
+  script: optional(z.string()),
+  /** `uv run` uses it, and adds what its lock file has. */
+  isOfUv: optional(z.boolean()),
+  /** Its folder as the command names it, such as `~/envs/ml`. */
+  homePath: optional(path),
+  /** A path in it that a script names, and that no worker has. */
+  scriptPath: optional(path),
+  /** The variables that its activation sets at home, and that the task does not have. */
+  unsentVariables: optional(z.array(z.string().regex(/^\w{1,100}$/)).max(LIMITS.namedPathsMax)),
   tools: optional(z.array(z.enum(ENVIRONMENT_TOOLS)).max(ENVIRONMENT_TOOLS.length)),
   /** The Python for uv, such as `3.13`. Without `isPinned`, the project does not name it. */
   python: optional(z.object({ version: z.string().regex(/^3\.\d{1,3}t?$/), isPinned: z.boolean() })),

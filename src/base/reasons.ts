@@ -176,7 +176,7 @@ export const REASONS = {
     '`populi task ID` says which of the two it was',
   ),
   preparing: reason(
-    'a worker with free GPUs is fetching the files or the image of the task',
+    'a worker with free GPUs is fetching the files, the image or the Python environment of the task',
     '`populi explain ID` shows how far it is',
   ),
   setting_up: reason(
@@ -529,6 +529,14 @@ export const REASONS = {
   cannot_start: reason(
     'the command of the task could not be started',
     'check the program, the working directory and the permissions on the worker',
+  ),
+  environment_not_built: reason(
+    'the worker could not build your Python environment, so the command has run without it',
+    '`populi logs ID` begins with the cause',
+  ),
+  environment_differs: reason(
+    'the command has run in a Python environment that differs from yours',
+    '`populi logs ID` begins with the differences',
   ),
   gpu_hidden: reason(
     'the command has loaded CUDA but sees no GPU, because it asked for none',

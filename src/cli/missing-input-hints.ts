@@ -1,9 +1,9 @@
 /** Explains a failure by something that the command's error names, and that is here but not on its worker. */
 
-import { existsSync } from 'node:fs'
-import { isAbsolute, join } from 'node:path'
+import { existsSync, globSync } from 'node:fs'
+import { isAbsolute, join, relative, resolve } from 'node:path'
 import { PROJECT_TOOLS, quoteForShell } from '../base/index.ts'
-import type { ExcludedPathView, RunRequest } from '../node/control/index.ts'
+import type { ExcludedPathView, RunRequest, TaskView } from '../node/control/index.ts'
 import type { CliIo } from './io.ts'
 import { relativeToStart } from './render/file-notices.ts'
 
@@ -11,12 +11,17 @@ import { relativeToStart } from './render/file-notices.ts'
 const OF_THE_MACHINE =
   /^(HOME|USER|SHELL|PATH|PWD|TERM|LANG|DISPLAY|(XDG|SSH|LC|CONDA|POPULI)_\w+|\w+_VISIBLE_DEVICES)$/
 
+/** Whether the worker has said that the command's Python environment is not the user's. */
+export const hasOtherEnvironment = ({ advice }: Pick<TaskView, 'advice'>): boolean =>
+  advice === 'environment_not_built' || advice === 'environment_differs'
+
 /** @param errors the end of the command's error output. */
 export function findMissingInputHint(
   { cwd, env }: Pick<CliIo, 'cwd' | 'env'>,
   request: RunRequest,
   errors: string,
   leftOut: readonly ExcludedPathView[],
+  task: Pick<TaskView, 'advice'> = {},
 ): string | undefined {
   const { argv, folder, inside } = request
   const words = new Set(errors.split(/[^\w./-]+/).map((word) => word.replace(/\.$/, '')))
@@ -55,21 +60,43 @@ export function findMissingInputHint(
   const path = missed && relativeToStart(missed, folder.inside)
   return path
     ? `${path} was not uploaded; \`--with ${quoteForShell([path])}\` uploads it`
-    : findPackageHint(request, errors)
+    : (findSetupHint(request, errors) ??
+        (hasOtherEnvironment(task) ? undefined : findModuleHint({ cwd, env }, request, errors)))
 }
 
-function findPackageHint({ folder, environment, demand }: RunRequest, errors: string): string | undefined {
+function findSetupHint({ folder }: RunRequest, errors: string): string | undefined {
   if (folder === undefined || folder.setup !== undefined) return undefined
   const [, setup] =
     PROJECT_TOOLS.setups.find(
       ([file, , error]) => error.test(errors) && existsSync(join(folder.path, file)),
     ) ?? []
-  if (setup !== undefined)
-    return `installed packages are not uploaded; the line \`setup = "${setup}"\` in populi.project.toml installs them on the worker`
-  if (!errors.includes('ModuleNotFoundError') || demand?.resources?.image !== undefined) return undefined
+  return (
+    setup &&
+    `installed packages are not uploaded; the line \`setup = "${setup}"\` in populi.project.toml installs them on the worker`
+  )
+}
+
+function findModuleHint(
+  { cwd, env }: Pick<CliIo, 'cwd' | 'env'>,
+  { folder, environment, demand, env: given }: RunRequest,
+  errors: string,
+): string | undefined {
+  const [, name, inner] = /ModuleNotFoundError: No module named '(\w+)(\.)?/.exec(errors) ?? []
+  // With a dot, the package itself was found.
+  if (name === undefined || inner !== undefined || demand?.resources?.image !== undefined) return undefined
+  const has = (folders: string, from: string): boolean =>
+    globSync(`${folders}/${name}{,.py,.*.so}`, { cwd: from }).length > 0
+  const searched = 'PYTHONPATH' in given ? [] : (env['PYTHONPATH']?.split(':') ?? [])
+  const found = searched.map((path) => resolve(cwd, path)).find((path) => has('.', path))
+  if (found !== undefined)
+    return relative(folder?.path ?? cwd, found).startsWith('..')
+      ? `${name} is in ${found} of your PYTHONPATH, which is outside the uploaded folder`
+      : `${name} is on your PYTHONPATH, which the command does not get; \`--env ${quoteForShell([`PYTHONPATH=${relative(cwd, found) || '.'}`])}\` passes it`
   if (environment?.prefix !== undefined)
-    return `the command gets the packages of ${environment.prefix}; install it there, or use those of the worker with \`--no-environment\``
-  return environment
+    return has('lib/python*/site-packages', environment.prefix)
+      ? undefined
+      : `the command gets the packages that are installed in ${environment.prefix}, and ${name} is not among them; \`--no-environment\` uses those of the worker`
+  return environment || folder?.setup
     ? undefined
     : 'the command had the Python packages of its worker; activate a virtual environment or a conda environment here, and it gets those'
 }

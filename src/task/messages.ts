@@ -240,7 +240,7 @@ export const executionOutcomeSchema = z.object({
   isYielded: z.literal(true).optional(),
   /** Additive: the kernel ended the command for lack of memory. */
   outOfMemory: z.literal(true).optional(),
-  /** Additive: a reason code for a mistake that the worker has seen in the command's use of GPUs. */
+  /** Additive: a reason code for what the worker has seen wrong in the command's use of GPUs, or in its Python environment. */
   advice: z.string().max(LIMITS.idBytesMax).optional(),
   /** Additive: processes that were killed because the command left them running. */
   left: z

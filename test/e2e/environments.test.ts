@@ -36,11 +36,11 @@ describe.runIf(canRunLaptopAndDesk())('a worker that has none of the packages', 
     return { user, type, does, out: async (script: string) => (await does(script)).out }
   }
 
-  it('gives the versions of home to a command that names a program of the environment, and to no other', async () => {
+  it('gives the versions of home to any command but a plain utility', async () => {
     using index = await new PackageIndex().start()
     const { user, out, type } = await openProject(index.url, 1)
     const before = index.requests
-    expect(await out(`$RUN -- sh -c 'echo "[$VIRTUAL_ENV]"'`)).toBe('[]')
+    expect(await out('$RUN -- ls -A')).not.toContain('.venv')
     expect((await type(`$RUN --no-environment -- ${SHOW}`)).err).toContain('ModuleNotFoundError')
     expect(index.requests).toBe(before)
 
@@ -51,7 +51,27 @@ describe.runIf(canRunLaptopAndDesk())('a worker that has none of the packages', 
     )
     for (const command of ['.venv/bin/tiny', '"$PWD/.venv/bin/tiny"', 'bash go.sh', 'make'])
       expect(await user.does(`$RUN -- ${command}`)).toMatchObject({ out: 'tiny 1', err: '' })
+    expect(await out(`$RUN -- sh -c '$VIRTUAL_ENV/bin/tiny'`)).toBe('tiny 1')
+    expect(await out('$RUN --dry-run -- make')).toMatch(/Python packages: those of .*\.venv/)
+    await user.does(`echo 'setup = "tiny >made"' >populi.project.toml`)
+    expect(await out(`$RUN -- sh -c 'cat made; tiny'; $RUN -- tiny`)).toBe('tiny 1\ntiny 1\ntiny 1')
     expect(index.requests).toBe(built)
+  })
+
+  it('gives a task the edits in site-packages, and no other task', async () => {
+    using index = await new PackageIndex().start()
+    const { out } = await openProject(index.url, 8)
+    const edit = 'sed -i s/tiny/edited/ .venv/lib/*/site-packages/tiny/__init__.py'
+    expect(await out(`$RUN -- tiny; ${edit}; $RUN -- tiny`)).toBe('tiny 8\nedited 8')
+    expect(await (await openProject(index.url, 8)).out('$RUN -- tiny')).toBe('tiny 8')
+  })
+
+  it('says so if a script names the environment by a path that only home has', async () => {
+    using index = await new PackageIndex().start()
+    const { user } = await openProject(index.url, 1)
+    await user.does(`mv .venv ~/x; printf '. ~/x/bin/activate\\ntiny\\n' >go.sh`)
+    const { out, err } = await user.does('$RUN -- bash go.sh')
+    expect([out, err]).toEqual(['tiny 1', expect.stringContaining('a script names ~/x/bin/activate')])
   })
 
   it('keeps what a command installs from other tasks, and gives `exec` the environment, also after a restart', async () => {
@@ -133,6 +153,10 @@ describe.runIf(canRunLaptopAndDesk())('a worker that has none of the packages', 
       '1',
       expect.stringMatching(/Connection refused.*runs without it, and lacks tiny/),
     ])
+    const later = await type(
+      `id=$(populi submit --on desk --files -- python3 -V); populi wait $id; populi task $id`,
+    )
+    for (const text of [later.err, later.out]) expect(text).toMatch(/could not build .*`populi logs \d+`/)
     expect(await type('$RUN -- tiny')).toMatchObject({
       code: 127,
       err: expect.stringContaining('Connection refused'),
@@ -176,6 +200,10 @@ describe.runIf(canRunLaptopAndDesk())('a worker that has none of the packages', 
     )
     const pool = `import populi, tiny; populi.Executor(1, on="desk").submit(tiny.main).result()`
     expect(await out(`PYTHONPATH=../lib python -c '${pool}'`)).toBe('tiny 7')
+    // A setup that installs packages has the last word.
+    const setup = `python3 -m venv --without-pip .venv && ${PIP} --index-url ${index.url} tiny==9`
+    await user.does(`echo 'setup = "${setup}"' >populi.project.toml`)
+    expect(await out(`PYTHONPATH=../lib python -c '${pool}'; rm populi.project.toml`)).toBe('tiny 9')
 
     const id = await out(`populi submit --on desk --keeper here --files -- sh -c "tiny; $WAIT"`)
     await user.until(`populi logs ${id}`, 'tiny 7')

@@ -98,6 +98,70 @@ describe('a command gives the result of home', SLOW, () => {
     expect(await user.out(`touch $GATE; populi wait ${first} >&2; populi logs ${first}`)).toBe('1 1')
   })
 
+  it('with `uv run`, also for the packages that no lock file has', async () => {
+    const user = openProject()
+    const show = `python -c 'import six; print(six.__version__)'`
+    await user.does('git init -q; uv venv -q --python 3.13; uv pip install -q six==1.15.0')
+    expect(await user.out(`$RUN -- uv run ${show}`)).toBe('1.15.0')
+    await user.does('uv init -q --lib --name mine --python 3.13; uv add -q idna==3.6')
+    const all = `python -c 'import idna, mine, six; print(idna.__version__, six.__version__)'`
+    for (const options of ['', '--no-sync']) {
+      const { out, err } = await user.does(`$RUN -- uv run ${options} ${all}`)
+      expect([out, err]).toEqual(['3.6 1.15.0', expect.not.stringMatching(/warning|lacks/)])
+    }
+  })
+
+  it('with a script that calls Poetry', async () => {
+    const user = openProject()
+    await user.does(`git init -q; ${POETRY}; echo 'poetry run python a.py' >go.sh`)
+    expect(await user.out('$RUN -- sh go.sh')).toBe(await user.out('sh go.sh'))
+  })
+
+  it('with the legacy installs of pip 23.0, and a compiled module that git ignores', async () => {
+    const user = openProject()
+    const setup = (name: string, more: string) =>
+      `from setuptools import *\nsetup(name="${name}", version="1", packages=["${name}"], ${more})`
+    const files = {
+      '../fork/setup.py': setup('six', ''),
+      '../fork/six/__init__.py': 'WHO = "fork"',
+      'setup.py': setup(
+        'mine',
+        'ext_modules=[Extension("mine.fast", ["fast.c"])], entry_points={"console_scripts": ["mine=mine:main"]}',
+      ),
+      'mine/__init__.py': 'import six\nfrom . import fast\ndef main(): print(six.WHO, fast.__name__)',
+      'fast.c':
+        '#include <Python.h>\nstatic PyModuleDef m = {PyModuleDef_HEAD_INIT, "fast"};\nPyMODINIT_FUNC PyInit_fast(void) { return PyModule_Create(&m); }',
+      '.gitignore': '.venv\nbuild\n*.so\n*.egg-info',
+    }
+    for (const [path, text] of Object.entries(files)) {
+      mkdirSync(join(user.folder, path, '..'), { recursive: true })
+      writeFileSync(join(user.folder, path), `${text}\n`)
+    }
+    await user.does('git init -q; /usr/bin/python3 -m venv .venv; .venv/bin/pip install -q ../fork -e .')
+    expect(await user.out('$RUN -- .venv/bin/mine')).toBe('fork mine.fast')
+  })
+
+  it('with two wheels that have the same module, in either order', async () => {
+    const user = openProject()
+    await user.does(VENV)
+    const show = `.venv/bin/python -c 'import jwt; print(hasattr(jwt, "encode"))'`
+    for (const names of ['jwt==1.3.1 pyjwt==2.8.0', 'pyjwt==2.8.0 jwt==1.3.1']) {
+      await user.does(`for one in ${names}; do .venv/bin/pip install -q --force-reinstall $one; done`)
+      expect(await user.out(`$RUN -- ${show}`)).toBe(await user.out(show))
+    }
+  })
+
+  it('or names the variables of a conda environment', async () => {
+    const user = openProject()
+    await user.does(
+      'conda create -qy -p ~/ml --override-channels -c conda-forge python=3.12; conda env config vars set -p ~/ml MODE=fast',
+    )
+    const run = (options: string) =>
+      user.does(`${CONDA}; conda activate ~/ml; $RUN ${options} -- printenv MODE || true`)
+    expect((await run('')).err).toContain('lacks these variables of your conda environment: MODE')
+    expect(await run('--env MODE')).toMatchObject({ out: 'fast', err: expect.not.stringContaining('lacks') })
+  })
+
   it('in a member of a uv workspace', async () => {
     const user = openProject()
     await user.does(

@@ -42,6 +42,8 @@ const TESTED_BY: Partial<Record<NoticeCode, readonly [file: string, expected: st
   'environment.not_built': ['e2e/environments', 'could not build your Python environment'],
   'environment.incomplete': ['e2e/environments', 'lacks far'],
   'environment.no_gpu': ['e2e/environments', 'cannot use the GPU'],
+  'environment.other_path': ['e2e/environments', 'a script names ~/x'],
+  'environment.unsent_variables': ['projects/environments', 'lacks these variables'],
   'environment.old_node': ['upgrade/gpu-queue', 'needs an update for your Python environment'],
   'queue.several': ['cli/notices', 'each have a queue'],
   'schedule.percent': ['features/schedules/commands', 'write a plain %'],

@@ -82,8 +82,8 @@ class Executor(futures.Executor):
         try:
             node, request = prepare(["python"], env or {}, own | options)
         except Error as error:
-            # The program `populi` is older than this package.
-            if not re.search("unknown option.*environment", str(error)):
+            # The program `populi` is older than this package, or the setup installs the packages.
+            if not re.search("unknown option.*environment|that the setup installs", str(error)):
                 raise
             node, request = prepare(["python"], env or {}, options)
         for name in _ONLY_FOR_SUBMIT:

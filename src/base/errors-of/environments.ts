@@ -8,6 +8,12 @@ export const ENVIRONMENT_ERRORS = {
     2,
     'name another one with `--environment FOLDER`, or use the packages of the worker with `--no-environment`',
   ),
+  'environment.setup_installs': entry(
+    'the command cannot have both the packages of {path} and those that the setup installs with {program}',
+    400,
+    2,
+    'leave out `--environment`, or remove the installation from `setup` in populi.project.toml',
+  ),
   'environment.build_failed': entry(
     'your Python environment could not be built: {reason}',
     503,

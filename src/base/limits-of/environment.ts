@@ -12,6 +12,8 @@ export const ENVIRONMENT_LIMITS = {
   uploadedPackagesBytesMax: 256 * KiB,
   /** The files of one such package. One with more is named. */
   uploadedPackageFilesMax: 2000,
+  /** The Python files in `site-packages` that were edited after their installation. With more, the task is refused. */
+  editedModulesBytesMax: MiB,
   /** The record of an environment, or its uploaded packages, without compression. A worker builds nothing from a larger one. */
   unpackedEnvironmentBytesMax: 16 * MiB,
   /** Scripts and Makefiles that are searched for a program of the environment. */

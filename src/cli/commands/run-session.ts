@@ -22,7 +22,7 @@ import { TransferProgressLine } from '../files-line.ts'
 import { watchForFullDisk } from '../full-disk.ts'
 import type { LocalTerminal } from '../home-terminal.ts'
 import type { TerminationSignal } from '../io.ts'
-import { findMissingInputHint } from '../missing-input-hints.ts'
+import { findMissingInputHint, hasOtherEnvironment } from '../missing-input-hints.ts'
 import type { ForwardedStdin } from '../passed-input.ts'
 import { listUploadNotices } from '../render/file-notices.ts'
 import { formatDownloadSummary, formatUploadSummary } from '../render/files.ts'
@@ -332,7 +332,7 @@ export class RunSession {
     const { cli, request, options } = this
     const missed =
       task.exitCode && request
-        ? findMissingInputHint(cli.io, request, this.errorTail, this.leftOut)
+        ? findMissingInputHint(cli.io, request, this.errorTail, this.leftOut, task)
         : undefined
     const hint = findTaskFailureHint(task, cli.words.includes('run') ? cli.words : undefined)
     const lines = [hint && `hint: ${hint}`, !ran && cli.project && `project: ${cli.project}`]
@@ -353,7 +353,8 @@ export class RunSession {
         listTaskNotices({
           ...task,
           ...(options.quiet && { left: undefined }),
-          ...(task.advice === 'gpu_hidden' && { advice: undefined }),
+          // The worker has said these in the command's output.
+          ...((task.advice === 'gpu_hidden' || hasOtherEnvironment(task)) && { advice: undefined }),
         }),
       )
   }

@@ -8,6 +8,7 @@ import { warnAboutUnreplacedPaths } from '../path-warnings.ts'
 import { applyProjectOptions } from '../project/project-options.ts'
 import { renderExplanation } from '../render/explanation.ts'
 import { formatUploadList } from '../render/files.ts'
+import { printable } from '../render/text.ts'
 import {
   addTaskArguments,
   buildRunRequest,
@@ -88,10 +89,20 @@ async function dryRun(cli: Cli, request: RunRequest): Promise<void> {
   const view = await cli.client.plan(request)
   await cli.answer(
     view,
-    () => renderExplanation(cli, view) + formatUploadList(view.folder, request.folder?.inside),
+    () =>
+      renderExplanation(cli, view) +
+      formatUploadList(view.folder, request.folder?.inside) +
+      formatEnvironment(request),
   )
   if (cli.project !== undefined && !cli.json) await cli.tell(cli.project)
   if (view.surface === 'none') cli.exitCode = view.mayWait ? 5 : 4
+}
+
+function formatEnvironment({ environment = {}, folder }: RunRequest): string {
+  const { prefix, tools, inside } = environment
+  const installer = folder?.setup && (inside ?? tools) ? 'the setup' : tools?.join(' or ')
+  const packages = prefix ? `those of ${printable(prefix)}` : installer && `those that ${installer} installs`
+  return packages ? `\nPython packages: ${packages}\n` : ''
 }
 
 /** Users of ssh type `populi run desk ls`. The hint waits for the failure, because a program can have the name of a machine. */

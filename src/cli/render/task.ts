@@ -93,11 +93,11 @@ function hintForMissing({ errorCode, node }: TaskView, program: string): string 
     : `\`[commands.env]\` in populi.toml on ${node} sets \`PATH\` for all commands; programs are not uploaded`
 }
 
-/** The worker's advice on the command's use of GPUs; `undefined` if there is none, or only a newer version knows its code. */
-export function formatTaskAdvice({ advice = '' }: TaskView): string | undefined {
+/** The worker's advice on the command's GPUs or Python environment; `undefined` if there is none, or only a newer version knows its code. */
+export function formatTaskAdvice({ advice = '', taskId }: TaskView): string | undefined {
   if (!Object.hasOwn(REASONS, advice)) return undefined
   const { sentence, hint } = REASONS[advice as Reason]
-  return `${sentence}; ${hint}`
+  return `${sentence}; ${hint?.replace('logs ID', `logs ${taskId}`)}`
 }
 
 /** Lists the processes that the command left running, such as `python3 train.py (pid 4242)`; `undefined` if there are none. */

@@ -38,12 +38,12 @@ function findFolderToPrepare(record: TaskRecord): UploadedFolder | undefined {
   return isSmall && findEarlySetup(record) === undefined ? undefined : folder
 }
 
-/** A build that may need a secret has to wait for the attempt. The uploaded packages need no build. */
-function findEnvironmentToPrepare({ work }: TaskRecord): PythonEnvironment | undefined {
-  const { environment, secrets = {} } = commandOf(work) ?? {}
+/** A build that may need a secret has to wait for the attempt. The uploaded packages need no build, but a setup may import them. */
+function findEnvironmentToPrepare(record: TaskRecord): PythonEnvironment | undefined {
+  const { environment, secrets = {} } = commandOf(record.work) ?? {}
   const isBuilt = (environment?.packages ?? environment?.tools) !== undefined
   return isBuilt && !Object.keys(secrets).some(isInstallerVariable)
-    ? { ...environment, local: undefined }
+    ? { ...environment, local: findEarlySetup(record) && environment?.local }
     : undefined
 }
 

@@ -1,4 +1,5 @@
 /** A package index on loopback (PEP 503) with versions 1 to 9 of `tiny` and of a made-up `jax`. Their programs print their versions. */
+import { hash } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -14,7 +15,10 @@ export function buildWheel(version: string, name = 'tiny', bytes = Buffer.alloc(
     [`${info}/WHEEL`]: 'Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n',
     [`${info}/entry_points.txt`]: `[console_scripts]\n${name} = ${name}:main\n`,
   }
-  const record = [...Object.keys(files), `${info}/RECORD`].map((path) => `${path},,\n`).join('')
+  const lines = Object.entries(files).map(
+    ([path, content]) => `${path},sha256=${hash('sha256', content, 'base64url')},${content.length}\n`,
+  )
+  const record = `${lines.join('')}${info}/RECORD,,\n`
   const all = Object.entries({ ...files, [`${info}/RECORD`]: record })
   return zipSync(Object.fromEntries(all.map(([path, content]) => [path, Buffer.from(content)])))
 }

@@ -1,10 +1,12 @@
 /** Which environment a command gets, and what is recorded of it. */
-import { mkdirSync, mkdtempSync, realpathSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
+import { createHash } from 'node:crypto'
+import { chmodSync, mkdirSync, mkdtempSync, realpathSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { findMissingInputHint } from '../../../src/cli/missing-input-hints.ts'
 import { findEnvironment } from '../../../src/features/environments/cli/find-environment.ts'
+import { activate } from '../../../src/features/environments/core/activation.ts'
 import { installedSchema, localPackagesSchema } from '../../../src/features/environments/core/installed.ts'
 import { EnvironmentRecorder } from '../../../src/features/environments/node/home/recorder.ts'
 import { pack, unpack } from '../../../src/features/environments/node/packing.ts'
@@ -57,7 +59,8 @@ test.each([
   ['bash go.sh', true],
   ['./train.py', true],
   ['make all', true],
-  ['./plain.sh', false],
+  ['./plain.sh', true],
+  ['sh -c {}', true],
   ['nvidia-smi', false],
   ['python -m pip install six', false],
   ['python -m venv other', false],
@@ -80,13 +83,92 @@ test("conda's base counts only for a program of its own", async () => {
   ])
 })
 
-test('nothing is built with an image, a given PATH, a setup or uv', async () => {
+test('nothing is built with an image, a given PATH or a setup that installs packages', async () => {
   const folder = { ...buildRequest('').folder, setup: { run: 'uv sync', when: [] } }
   const python = { version: '3.12', isPinned: false }
   expect(await find('python', activated(), { demand: { resources: { image: 'x' } } })).toBeUndefined()
   expect(await find('python', activated(), { env: { PATH: '/x' } })).toBeUndefined()
   expect(await find('python', activated(), { folder })).toEqual({ inside: '.venv', tools: ['uv'], python })
-  expect(await find('uv run python', activated())).toEqual({ tools: ['uv'], python })
+  const io = { cwd: join(root, 'p'), env: {} }
+  await expect(findEnvironment(io, buildRequest('python', { folder }), '.venv')).rejects.toMatchObject({
+    code: 'environment.setup_installs',
+  })
+})
+
+test('any other setup keeps the environment', async () => {
+  const folder = { ...buildRequest('').folder, setup: { run: 'mkdir -p out', when: [] } }
+  expect((await find('python', activated(), { folder }))?.prefix).toBe(join(root, 'p/.venv'))
+})
+
+function writeTool(name: string, script: string) {
+  write({ [`tools/${name}`]: `#!/bin/sh\n${script}\n` })
+  chmodSync(join(root, 'tools', name), 0o755)
+  return { PATH: join(root, 'tools') }
+}
+
+test.each([
+  ['uv run python', 'printf " - six==1\\n + six==2\\n + new==1\\n" >&2', undefined],
+  ['uv run python', 'printf " - extra==1\\n" >&2', true],
+  ['uv run python', 'exit 2', true],
+  ['uv run --no-sync python', 'exit 0', true],
+])('`%s` gets the packages of .venv only if its lock file lacks some: %s', async (line, plan, isOfUv) => {
+  const found = await find(line, writeTool('uv', plan))
+  expect([found?.tools, found?.isOfUv, found?.launcher]).toEqual([['uv'], isOfUv, undefined])
+})
+
+test.each([
+  ['VENV := .venv\n$(VENV)/bin/python a.py', 'p/.venv', undefined],
+  ['source "$(dirname "$0")/../.venv/bin/activate"', 'p/.venv', undefined],
+  ['bash "$DIR/nested.sh"', 'p/.venv', undefined],
+  ['cd "$(dirname "$0")"; bash nested.sh', 'p/.venv', undefined],
+  ['source ~/x/bin/activate', 'x', '~/x/bin/activate'],
+  ['"$HOME"/x/bin/python', 'x', '~/x/bin/python'],
+  ['poetry run python', 'p/.venv', undefined],
+  ['source ~/base/bin/activate ml', undefined, undefined],
+])('without an active environment, a script with `%s` gets %s', async (text, prefix, scriptPath) => {
+  write({
+    'p/s/a.sh': text,
+    'p/s/nested.sh': '../.venv/bin/python',
+    'x/pyvenv.cfg': '',
+    'base/condabin/conda': '',
+  })
+  const found = await find('bash s/a.sh')
+  expect([found?.prefix, found?.scriptPath]).toEqual([prefix && join(root, prefix), scriptPath])
+})
+
+test('a script gets the environment that Poetry keeps elsewhere', async () => {
+  rmSync(join(root, 'p/.venv'), { recursive: true })
+  write({ 'p/a.sh': 'poetry run python', 'x/pyvenv.cfg': '' })
+  expect((await find('sh a.sh', writeTool('poetry', `echo ${root}/x`)))?.prefix).toBe(join(root, 'x'))
+})
+
+test.each([
+  ['sh -c ~/x/bin/pytest', ['sh', '-c', '/layer/bin/pytest']],
+  ['../x/bin/pytest', ['/layer/bin/pytest']],
+  ['pipenv run hi there', ['sh', '-c', 'python -V "$@"', 'hi', 'there']],
+])('on the worker, `%s` leads into the built environment', async (line, expected) => {
+  write({
+    'x/pyvenv.cfg': '',
+    'x/bin/python': '',
+    'x/bin/pytest': `#!${root}/x/bin/python\n`,
+    'p/Pipfile': '[scripts]\nhi = "python -V"\n',
+  })
+  const { homePath, launcher, script, scriptPath } =
+    (await find(line, writeTool('pipenv', `echo ${root}/x`))) ?? {}
+  const activation = { searchPath: '', first: [], last: [], variables: {}, entries: [], prefix: '/layer' }
+  const { argv } = activate(buildRequest(line), activation, {
+    homePaths: [homePath ?? []].flat(),
+    launcher,
+    script,
+  })
+  expect([argv, scriptPath]).toEqual([expected, undefined])
+})
+
+test('the variables of a conda environment are named unless they are passed, and their values stay here', async () => {
+  write({ 'base/conda-meta/state': '{"env_vars": {"TOKEN": "secret", "MODE": "fast"}}' })
+  const found = await find('../base/bin/python', {}, { env: { MODE: 'fast' } })
+  expect(found?.unsentVariables).toEqual(['TOKEN'])
+  expect(JSON.stringify(found)).not.toContain('secret')
 })
 
 test('indexes keep their order, and lose their passwords', async () => {
@@ -193,6 +275,18 @@ test('packages that overwrite each other keep the order of their installation', 
   expect((await record('p/.venv')).overlapping).toEqual(['b', 'a'])
 })
 
+test('a file that was edited after its installation is recorded, also after the record is cached', async () => {
+  const hash = createHash('sha256').update('A = 1').digest('base64url')
+  write({
+    [`p/.venv/${SITE}/six-1.dist-info/RECORD`]: `six.py,sha256=${hash},5\n`,
+    [`p/.venv/${SITE}/six.py`]: 'A = 1',
+  })
+  const recorder = new EnvironmentRecorder(() => Number.MAX_SAFE_INTEGER)
+  expect((await record('p/.venv', recorder)).edits).toBeUndefined()
+  write({ [`p/.venv/${SITE}/six.py`]: 'A = 22' })
+  expect((await record('p/.venv', recorder)).edits).toEqual([['six.py', 'A = 22']])
+})
+
 test('an included requirements file gives its index, and a package of its wheel folder is uploaded', async () => {
   write({
     'p/requirements.txt': '-r requirements/base.txt\n',
@@ -245,10 +339,32 @@ test("a worker refuses a record that would add an option or a line to an install
       'malformed',
     )
   }
+  for (const path of ['../x.py', '/x.py', 'a/../../x.py'])
+    expect(() =>
+      unpack(installedSchema, pack({ python: '3.12', platform: '', packages: [], edits: [[path, '']] })),
+    ).toThrow('malformed')
   for (const path of ['site/../../x', '/etc/x', 'bin'])
     expect(() => unpack(localPackagesSchema, pack({ files: [[path, '']], sources: [], absent: [] }))).toThrow(
       'malformed',
     )
+})
+
+test.each([
+  ['absent', undefined, 'absent is not among them'],
+  ['absent', 'environment_not_built', undefined],
+  ['numpy', undefined, undefined],
+  ['mine._fast', undefined, undefined],
+  ['helper', undefined, '`--env PYTHONPATH=lib` passes it'],
+])('the hint for the missing module %s with the advice %s is: %s', (name, advice, expected) => {
+  write({ 'p/lib/helper.py': '', [`p/.venv/${SITE}/numpy/__init__.py`]: '' })
+  const hint = findMissingInputHint(
+    { cwd: join(root, 'p'), env: { PYTHONPATH: join(root, 'p/lib') } },
+    buildRequest('python a.py', { environment: { prefix: join(root, 'p/.venv') } }),
+    `ModuleNotFoundError: No module named '${name}'`,
+    [],
+    { advice },
+  )
+  expect(hint).toEqual(expected && expect.stringContaining(expected))
 })
 
 test('a failure for the lack of node_modules gives the line of a setup', () => {

@@ -1,10 +1,16 @@
-/** The words of a command, and of the scripts and Makefile that it runs. */
+/** The words of a command, and of the scripts and Makefiles that it runs. */
 
-import { readFileSync, statSync } from 'node:fs'
-import { basename, resolve } from 'node:path'
+import { existsSync, readFileSync, statSync } from 'node:fs'
+import { basename, dirname, join, resolve } from 'node:path'
 import { LIMITS, tryOrUndefined } from '../../../base/index.ts'
 
 const MAKEFILES = ['GNUmakefile', 'makefile', 'Makefile']
+
+export interface CommandWords {
+  readonly words: readonly string[]
+  /** The working directory, and the folders of the scripts. */
+  readonly folders: readonly string[]
+}
 
 /** @returns an empty text for anything but a small file. */
 export const readSmallText = (path: string): string =>
@@ -13,24 +19,40 @@ export const readSmallText = (path: string): string =>
     return stats?.isFile() && stats.size <= LIMITS.inspectedScriptBytesMax ? readFileSync(path, 'utf8') : ''
   }) ?? ''
 
-const splitWords = (text: string): string[] =>
-  text.split(/[\s;&|"'`(){}<>=@]+|:-|#!/, LIMITS.inspectedScriptBytesMax).filter(Boolean)
+/** `$(dirname $0)/a.sh` and `${DIR}/a.sh` both give `$/a.sh`. */
+export const splitWords = (text: string): string[] =>
+  text
+    .replace(/\$\{HOME\}|\$\(HOME\)|\$HOME\b/g, '~')
+    .replace(/(?<=~)["'](?=\/)/g, '')
+    .replace(/([)}`]|\$\w+)["']?\//g, ' $$/')
+    .split(/[\s;&|"'`(){}<>=@]+|:-|#!/, LIMITS.inspectedScriptBytesMax)
+    .filter(Boolean)
 
-export function listCommandWords(argv: readonly string[], cwd: string): readonly string[] {
+/** The paths that a word may mean, since a script may change its folder, or put one before the word. */
+export const listMeanings = (word: string, folders: readonly string[]): string[] =>
+  folders.map((folder) => resolve(folder, word.replace(/^\$\//, '')))
+
+export function listCommandWords(argv: readonly string[], cwd: string): CommandWords {
   const words = new Set(splitWords(argv.join(' ')))
+  const folders = new Set([cwd])
   let scripts = 0
   // A set's iterator also visits what is added meanwhile.
   for (const word of words) {
-    const isScript = word.endsWith('.sh') || word.startsWith('./') || word === argv[0] || word === argv[1]
-    const files = basename(word) === 'make' ? MAKEFILES : isScript ? [word] : []
-    for (const file of scripts < LIMITS.environmentScriptsMax ? files : []) {
-      const text = readSmallText(resolve(cwd, file))
+    const hasShellName = /\.(sh|mk)$/.test(word)
+    const isScript = hasShellName || /^[.$]\//.test(word) || word === argv[0] || word === argv[1]
+    const isMake = basename(word) === 'make'
+    const names = isMake ? MAKEFILES : isScript ? [word] : []
+    for (const file of names.flatMap((name) => listMeanings(name, [...folders]))) {
+      const text = scripts < LIMITS.environmentScriptsMax ? readSmallText(file) : ''
+      // A program of an environment has the path of its Python in its first line, and is installed anew.
+      if (text === '' || (existsSync(join(dirname(file), 'python')) && basename(dirname(file)) === 'bin'))
+        continue
       const firstLine = /^#!.*/.exec(text)?.[0] ?? ''
-      const isShell = file !== word || word.endsWith('.sh') || /sh\b/.test(firstLine)
-      const code = isShell ? text.replace(/^\s*#.*/gm, '') : ''
+      const code = isMake || hasShellName || /sh\b/.test(firstLine) ? text.replace(/^\s*#.*/gm, '') : ''
       for (const one of splitWords(`${firstLine} ${code}`)) words.add(one)
-      if (text !== '') scripts += 1
+      folders.add(dirname(file))
+      scripts += 1
     }
   }
-  return [...words]
+  return { words: [...words], folders: [...folders] }
 }

@@ -1,34 +1,62 @@
 /** Finds the Python environment that a command would have in the user's shell. */
 
 import { existsSync, realpathSync } from 'node:fs'
+import { homedir } from 'node:os'
 import { basename, dirname, join, relative, resolve } from 'node:path'
-import { ENVIRONMENT_TOOLS, type PythonEnvironment, tryOrUndefined } from '../../../base/index.ts'
-import { absolutePath, type CliIo } from '../../../cli/index.ts'
+import {
+  CodedError,
+  ENVIRONMENT_TOOLS,
+  LIMITS,
+  type PythonEnvironment,
+  tryOrUndefined,
+} from '../../../base/index.ts'
+import { absolutePath } from '../../../cli/index.ts'
 import type { RunRequest } from '../../../node/control/index.ts'
 import { splitLauncher } from '../core/launchers.ts'
-import { listCommandWords, readSmallText } from './command-words.ts'
+import { askTool, isCoveredByLock, readPipenvScript, type Shell } from './ask-tools.ts'
+import {
+  type CommandWords,
+  listCommandWords,
+  listMeanings,
+  readSmallText,
+  splitWords,
+} from './command-words.ts'
 import { readIndexes } from './indexes.ts'
 
-type Shell = Pick<CliIo, 'cwd' | 'env'>
+/** These start no other program, so they need not wait for a build. */
+const WITHOUT_PYTHON =
+  /^(cat|cp|date|df|diff|du|echo|false|free|grep|head|hostname|id|ls|lscpu|mkdir|mv|nproc|nvidia-smi|ps|pwd|rm|rocm-smi|sha256sum|sleep|stat|tail|tar|touch|true|uname|unzip|uptime|wc|whoami)$/
+const INSTALLER =
+  /(^|\/)(pip[\d.]*|pip-sync|uv|poetry|pipenv|pdm|hatch|pixi|conda|mamba|micromamba|venv|virtualenv|setup\.py)$/
+const PRINT_PREFIX = ['python', '-c', 'import sys; print(sys.prefix)']
 
-const LAUNCHER_MS_MAX = 120_000
-
-const isEnvironment = (folder: string): boolean =>
-  existsSync(join(folder, 'pyvenv.cfg')) ||
-  (existsSync(join(folder, 'conda-meta')) && existsSync(join(folder, 'bin/python')))
+const isEnvironment = (folder: string | undefined): folder is string =>
+  folder !== undefined &&
+  folder !== '' &&
+  (existsSync(join(folder, 'pyvenv.cfg')) ||
+    (existsSync(join(folder, 'conda-meta')) && existsSync(join(folder, 'bin/python'))))
 
 const toRealPath = (path: string): string => tryOrUndefined(() => realpathSync(path)) ?? path
 
-/** @param named the value of `--environment`. @throws CodedError `limit.exceeded` */
+const listAncestors = (folder: string): string[] =>
+  folder === dirname(folder) ? [] : [folder, ...listAncestors(dirname(folder))]
+
+/** @param named the value of `--environment`. @throws CodedError `environment.setup_installs`, `limit.exceeded` */
 export async function findEnvironment(
   io: Shell,
   { argv, folder, env, secrets, demand }: RunRequest,
   named: string | undefined,
 ): Promise<PythonEnvironment | undefined> {
-  if (demand?.resources?.image !== undefined || 'PATH' in { ...env, ...secrets }) return undefined
+  const given = { ...env, ...secrets }
+  if (demand?.resources?.image !== undefined || 'PATH' in given) return undefined
   const cwd = absolutePath(io, '.')
   const shell = { cwd, env: io.env }
-  const words = listCommandWords(folder?.setup ? [...argv, folder.setup.run] : argv, cwd)
+  const command = listCommandWords(argv, cwd)
+  const ofSetup = folder?.setup ? listCommandWords([folder.setup.run], folder.path).words : []
+  const words = [...command.words, ...ofSetup]
+  const installer = ofSetup.find((word) => INSTALLER.test(word))
+  if (installer !== undefined && named !== undefined)
+    throw new CodedError('environment.setup_installs', { program: basename(installer), path: named })
   const tools = ENVIRONMENT_TOOLS.filter((tool) => words.includes(tool))
   const toInside = (path: string | undefined): string | undefined => {
     const found = folder && path && relative(folder.path, join(toRealPath(dirname(path)), basename(path)))
@@ -38,82 +66,122 @@ export async function findEnvironment(
   const project = findProject(cwd)
   // On the worker, uv would miss the workspace's lock file or a package beside the project.
   const isUvOutside = launcher?.[0] === 'uv' && folder !== undefined && !isSelfContained(project, folder.path)
+  const isLeftToTool = named === undefined && !isUvOutside && (argv[0] === 'uv' || argv[0] === 'pixi')
   const installsItself =
-    folder?.setup !== undefined ||
-    /^(\S*\/)?(python[\d.]* -m )?(pip[\d.]* (un)?install|(venv|virtualenv) )/.test(argv.join(' ')) ||
-    (named === undefined && !isUvOutside && (argv[0] === 'uv' || argv[0] === 'pixi'))
+    installer !== undefined ||
+    /^(\S*\/)?(python[\d.]* -m )?(pip[\d.]* (un)?install|(venv|virtualenv) )/.test(argv.join(' '))
+  const isOpen = !installsItself && named === undefined
   const asked =
-    installsItself || named !== undefined ? undefined : launcher && (await askLauncher(shell, launcher))
+    isOpen && !isLeftToTool && launcher
+      ? [askTool(shell, [...launcher, ...PRINT_PREFIX])].find(isEnvironment)
+      : undefined
+  const usesUvRun = isOpen && asked === undefined && words.includes('uv') && words.includes('run')
+  const ofUv = usesUvRun ? findUvEnvironment(shell, project) : undefined
   const prefix =
-    named === undefined ? (asked ?? findByWords(shell, argv[0] ?? '', words)) : resolve(cwd, named)
-  const ofUv = tools.includes('uv') && { python: readUvPython(project) }
+    named !== undefined
+      ? resolve(cwd, named)
+      : (asked ??
+        (isLeftToTool && !installsItself
+          ? undefined
+          : findByWords(shell, argv[0] ?? '', { ...command, words })) ??
+        (ofUv && (words.includes('--no-sync') || !isCoveredByLock(shell, launcher)) ? ofUv : undefined))
+  const python = tools.includes('uv') && { python: readUvPython(project) }
   if (installsItself || prefix === undefined) {
-    const inside = folder?.setup && prefix && (toInside(prefix) ?? '.venv')
-    return tools.length > 0 || inside ? { ...(tools.length > 0 && { tools }), ...ofUv, inside } : undefined
+    const inside = installer && prefix && (toInside(prefix) ?? '.venv')
+    return tools.length > 0 || inside ? { ...(tools.length > 0 && { tools }), ...python, inside } : undefined
   }
   // Beside a recorded environment, only a launcher in a script needs its program.
   const needed = tools.filter((tool) => !(asked && tool === launcher?.[0]))
+  const inside = toInside(prefix)
+  // Only such an environment has its place in the copy too.
+  const isInCopy = inside !== undefined && !inside.includes('/') && existsSync(join(prefix, 'pyvenv.cfg'))
+  const isDropped = (asked ?? named) !== undefined && launcher !== undefined
+  const unsentVariables = listCondaVariables(prefix).filter((name) => !(name in given))
   return {
     prefix,
-    inside: toInside(prefix),
+    inside,
     ...(named !== undefined && { isNamed: true }),
-    ...((asked ?? named) !== undefined && launcher && { launcher }),
+    ...(prefix === ofUv && { isOfUv: true }),
+    ...(isDropped && { launcher }),
+    ...(isDropped &&
+      launcher[0] === 'pipenv' && {
+        script: await readPipenvScript(listAncestors(cwd), argv[launcher.length] ?? ''),
+      }),
     ...(needed.length > 0 && { tools: needed }),
+    ...(unsentVariables.length > 0 && { unsentVariables }),
+    ...(!isInCopy && findHomePaths(shell, prefix, argv, { ...command, words })),
     ...(await readIndexes(shell, prefix, [cwd, project])),
   }
 }
 
-function findByWords(shell: Shell, program: string, words: readonly string[]): string | undefined {
+function findByWords(shell: Shell, program: string, { words, folders }: CommandWords): string | undefined {
   const { cwd, env } = shell
-  const findPrefix = (path: string): string | undefined => {
-    const prefix = dirname(dirname(resolve(cwd, path)))
-    return basename(dirname(path)) === 'bin' && isEnvironment(prefix) ? prefix : undefined
-  }
+  const toPrefix = (path: string): string | undefined =>
+    basename(dirname(path)) === 'bin' ? dirname(dirname(resolve(cwd, path))) : undefined
   const inPath = (env['PATH'] ?? '').split(':').map((one) => join(one, program))
-  const typed = findPrefix(program.includes('/') ? program : (inPath.find((one) => existsSync(one)) ?? ''))
+  const typed = toPrefix(program.includes('/') ? program : (inPath.find((one) => existsSync(one)) ?? ''))
   // A script's absolute path may as well be meant for the worker.
-  const ofScript = words
+  const paths = words
     .filter((word) => !word.startsWith('/'))
-    .map(findPrefix)
-    .find(Boolean)
-  const ofPoetry = words.includes('poetry')
-    ? findPrefix(join(findProject(cwd), '.venv/bin/python'))
-    : undefined
+    .flatMap((word) => listMeanings(expandHome(shell, word), folders))
+  // With `$(VENV)/bin/python`, another word is the folder.
+  const programs = words.flatMap((word) => (word.startsWith('$/bin/') ? word.slice('$/'.length) : []))
+  const ofScript = [
+    ...paths.map(toPrefix),
+    ...paths.filter((path) => programs.some((one) => existsSync(join(path, one)))),
+    // A script names conda's own installation only to activate another environment.
+  ].filter((path) => path && !existsSync(join(path, 'condabin')))
   // Many shells activate conda's `base` unasked.
-  const isBase = (prefix: string): boolean =>
-    env['CONDA_DEFAULT_ENV'] === 'base' && prefix === env['CONDA_PREFIX']
-  const active = [env['VIRTUAL_ENV'], env['CONDA_PREFIX']].find(
-    (prefix) =>
-      prefix &&
-      !isBase(prefix) &&
-      isEnvironment(prefix) &&
-      words.some((word) => /^\w[\w.-]*$/.test(word) && existsSync(join(prefix, 'bin', word))),
+  const active = [env['VIRTUAL_ENV'], env['CONDA_DEFAULT_ENV'] === 'base' ? undefined : env['CONDA_PREFIX']]
+  const found = [typed, ...ofScript, ...(WITHOUT_PYTHON.test(program) ? [] : active)].find(isEnvironment)
+  if (found !== undefined || !words.includes('poetry')) return found
+  return [join(findProject(cwd), '.venv'), askTool(shell, ['poetry', 'env', 'info', '--path'])].find(
+    isEnvironment,
   )
-  return typed ?? ofScript ?? (active || ofPoetry)
 }
 
-/** Only the launcher knows where it keeps its environments. If it fails here, it is left to fail on the worker. */
-async function askLauncher(
-  { cwd, env }: Shell,
-  [program = '', ...rest]: readonly string[],
-): Promise<string | undefined> {
-  const { spawnSync } = await import('node:child_process')
-  const { stdout } = spawnSync(program, [...rest, 'python', '-c', 'import sys; print(sys.prefix)'], {
-    cwd,
-    env,
-    encoding: 'utf8',
-    stdio: ['ignore', 'pipe', 'ignore'],
-    timeout: LAUNCHER_MS_MAX,
-  })
-  const prefix = stdout?.trim().split('\n').at(-1)
-  return prefix && isEnvironment(prefix) ? prefix : undefined
+const expandHome = ({ env }: Shell, word: string): string =>
+  word.replace(/^~(?=\/)/, () => env['HOME'] ?? homedir())
+
+/** A worker replaces the path of the environment in the command itself, but cannot do so in a script. */
+function findHomePaths(
+  shell: Shell,
+  prefix: string,
+  argv: readonly string[],
+  { words, folders }: CommandWords,
+): Pick<PythonEnvironment, 'homePath' | 'scriptPath'> {
+  const typed = splitWords(argv.join(' '))
+  const naming = words.filter((word) =>
+    listMeanings(expandHome(shell, word), folders).some((path) => dirname(path) === join(prefix, 'bin')),
+  )
+  const homePath = naming.find((word) => typed.includes(word) && /^(~|\.\.)\//.test(word))
+  const scriptPath = naming.find((word) => !typed.includes(word))
+  return {
+    ...(homePath && { homePath: dirname(dirname(homePath)) }),
+    ...(scriptPath && { scriptPath: scriptPath.replace(/^\$\//, '') }),
+  }
+}
+
+/** Without a project, uv takes the active environment or the nearest `.venv`. */
+function findUvEnvironment({ cwd, env }: Shell, project: string): string | undefined {
+  const isProject = /^\[(project|tool\.uv\.workspace)\]/m.test(readSmallText(join(project, 'pyproject.toml')))
+  const places = isProject
+    ? [resolve(project, env['UV_PROJECT_ENVIRONMENT'] || '.venv')]
+    : [env['VIRTUAL_ENV'], ...listAncestors(cwd).map((folder) => join(folder, '.venv'))]
+  return places.find(isEnvironment)
+}
+
+/** Those of `conda env config vars`. Their values may be secrets. */
+function listCondaVariables(prefix: string): string[] {
+  const state = tryOrUndefined(() => JSON.parse(readSmallText(join(prefix, 'conda-meta/state'))))
+  return Object.entries(Object(state?.env_vars))
+    .flatMap(([name, value]) => (value === '***unset***' || !/^\w{1,100}$/.test(name) ? [] : name))
+    .slice(0, LIMITS.namedPathsMax)
 }
 
 /** The root of the uv workspace, or else the nearest folder with a `pyproject.toml`. */
 function findProject(cwd: string): string {
-  const above: string[] = []
-  for (let folder = cwd; folder !== dirname(folder); folder = dirname(folder))
-    if (existsSync(join(folder, 'pyproject.toml'))) above.push(folder)
+  const above = listAncestors(cwd).filter((folder) => existsSync(join(folder, 'pyproject.toml')))
   const isWorkspace = (folder: string): boolean =>
     readSmallText(join(folder, 'pyproject.toml')).includes('[tool.uv.workspace]')
   return above[0] && existsSync(join(above[0], 'uv.lock'))

@@ -15,10 +15,14 @@ export const activationSchema = z.object({
   /** Set if it has scripts that `conda activate` would run. */
   hasScripts: z.boolean().optional(),
   layer: z.string().optional(),
+  /** The reason code, if the environment is not the one of home. */
+  advice: z.string().optional(),
   /** The entries of the store that the command needs. */
   entries: z.array(z.string()),
 })
 export type Activation = z.output<typeof activationSchema>
+
+const HOME_WORDS = ['~', '$HOME', `\${HOME}`]
 
 const RUN_SCRIPTS =
   'for script in "$CONDA_PREFIX"/etc/conda/activate.d/*.sh; do . "$script" >&2; done; exec "$@"'
@@ -34,6 +38,7 @@ export interface CommandChange {
   /** The paths by which the command may name its environment at home. */
   readonly homePaths?: readonly string[]
   readonly launcher?: readonly string[] | undefined
+  readonly script?: string | undefined
   /** The program uv, and the packages that it installs into the layer first. */
   readonly installs?: readonly string[] | undefined
 }
@@ -46,11 +51,16 @@ interface Invocation {
 export function activate(
   { argv, env }: Invocation,
   { searchPath, first, last, variables, prefix, hasScripts, layer = '' }: Activation,
-  { homePaths = [], launcher, installs }: CommandChange = {},
+  { homePaths = [], launcher, script, installs }: CommandChange = {},
 ): Invocation {
   const move = (word: string, at: number): string =>
     homePaths.reduce((moved, path) => {
       if (path.startsWith('/')) return moved.replaceAll(`${path}/bin/`, () => `${prefix}/bin/`)
+      if (path.startsWith('~/'))
+        return HOME_WORDS.reduce(
+          (text, home) => text.replaceAll(`${home}${path.slice(1)}/bin/`, () => `${prefix}/bin/`),
+          moved,
+        )
       const plain = moved.replace(/^\.\//, '')
       return at === 0 && plain.startsWith(`${path}/bin/`) ? prefix + plain.slice(path.length) : moved
     }, word)
@@ -58,7 +68,7 @@ export function activate(
     argv: [
       ...(hasScripts ? ['bash', '-c', RUN_SCRIPTS, 'bash'] : []),
       ...(installs ? ['sh', '-c', INSTALL_SOURCES, ...installs, '--'] : []),
-      ...(prefix === undefined ? argv : dropLauncher(argv, launcher).map(move)),
+      ...(prefix === undefined ? argv : dropLauncher(argv, launcher, script).map(move)),
     ],
     env: {
       ...variables,

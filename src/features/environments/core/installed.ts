@@ -36,6 +36,11 @@ export const installedSchema = z.object({
   conda: z.array(condaPackageSchema).max(LIMITS.environmentPackagesMax).optional(),
   /** The packages that overwrite files of each other, in the order of their installation. */
   overlapping: z.array(name).max(LIMITS.environmentPackagesMax).optional(),
+  /** The Python files that were changed after their installation, by their path in `site-packages`. The content is in Latin-1. */
+  edits: z
+    .array(z.tuple([z.string().regex(/^(\w[^/\0]*\/)*[^/\0]+\.py$/), z.string()]))
+    .max(LIMITS.uploadedPackageFilesMax)
+    .optional(),
 })
 export type Installed = z.output<typeof installedSchema>
 

@@ -17,8 +17,12 @@ export function splitLauncher(argv: readonly string[]): string[] | undefined {
   return undefined
 }
 
-/** The command as it runs in the activated environment. */
-export function dropLauncher(argv: readonly string[], launcher: readonly string[] = []): readonly string[] {
+/** The command as it runs in the activated environment. @param script what the word after the launcher stands for. */
+export function dropLauncher(
+  argv: readonly string[],
+  launcher: readonly string[] = [],
+  script?: string,
+): readonly string[] {
   if (
     launcher.length === 0 ||
     argv.length <= launcher.length ||
@@ -26,5 +30,6 @@ export function dropLauncher(argv: readonly string[], launcher: readonly string[
   )
     return argv
   const rest = argv.slice(launcher.length)
+  if (script !== undefined) return ['sh', '-c', `${script} "$@"`, ...rest]
   return rest[0]?.endsWith('.py') ? ['python', ...rest] : rest
 }

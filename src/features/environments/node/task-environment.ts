@@ -62,6 +62,7 @@ export class TaskEnvironment {
   private uv = ''
   private failure: readonly Notice[] | undefined
   private layer: string | undefined
+  private advice: string | undefined
   private hasBuilt = false
 
   constructor(init: TaskEnvironmentInit) {
@@ -71,7 +72,8 @@ export class TaskEnvironment {
       if (line === '' ? this.hasBuilt : init.now() - reportedAt < REPORT_MS) return
       if (line !== '') reportedAt = init.now()
       this.hasBuilt = true
-      const engine = this.installed?.conda ? 'micromamba' : 'uv'
+      const ofTools = this.installed ? undefined : init.environment.tools?.[0]
+      const engine = ofTools ?? (this.installed?.conda ? 'micromamba' : 'uv')
       init.report({ ...NO_FILE_PROGRESS, pull: { image: 'your Python environment', engine, line } })
     }
     this.user = { signal: init.signal, report, variant: init.variant, held: new Set() }
@@ -94,17 +96,19 @@ export class TaskEnvironment {
         const saved = tryOrUndefined(() => activationSchema.parse(JSON.parse(environment ?? '')))
         if (saved === undefined) return
         this.layer = saved.layer
+        this.advice = saved.advice
         for (const folder of [saved.entries, saved.layer ?? []].flat()) store.hold(this.user, folder)
         activations.set(executionIdOf(record), saved)
       },
-      cleanUp: ({ cause, exitCode }) => {
+      cleanUp: ({ cause, exitCode, advice }, end) => {
         activations.delete(executionIdOf(record))
         store.release(this.user)
         if (this.layer !== undefined && !store.isHeld(this.layer)) void store.remove(this.layer)
         // The command may have failed for what it lacks, and the user may remove the cause.
         if (cause === 'exited' && exitCode !== 0 && this.entry?.notices.length)
           store.discard(this.entry.folder)
-        return undefined
+        const isGravest = advice === undefined || this.advice === 'environment_not_built'
+        return end && this.advice && isGravest ? Promise.resolve({ advice: this.advice }) : undefined
       },
     }
     return [build, activation]
@@ -129,15 +133,16 @@ export class TaskEnvironment {
     const { environment, builder, target, name, readSearchPath } = this.init
     const { packages, local, tools = [], python, indexes } = environment
     this.last.length = 0
-    if (packages !== undefined) {
-      this.installed = unpack(installedSchema, packages)
+    const lacks = (program: string): boolean => !tryOrUndefined(() => findProgram(program, readSearchPath()))
+    this.installed = packages === undefined ? undefined : unpack(installedSchema, packages)
+    // These come first, because `uv run` can do without a build that fails.
+    for (const tool of tools.filter(lacks)) this.last.push(await builder.requireTool(tool, this.user))
+    if (this.installed !== undefined) {
       this.local = local === undefined ? NO_LOCAL_PACKAGES : unpack(localPackagesSchema, local)
       this.entry = await builder.requirePackages(this.installed, { indexes, name }, target, this.user)
       builder.holdPython(this.installed.python, this.user)
       if (this.local.sources.length > 0) this.uv = join(await builder.requireTool('uv', this.user), 'uv')
     }
-    const lacks = (program: string): boolean => !tryOrUndefined(() => findProgram(program, readSearchPath()))
-    for (const tool of tools.filter(lacks)) this.last.push(await builder.requireTool(tool, this.user))
     if (python !== undefined && lacks(`python${python.version}`))
       this.last.push(await builder.requirePython(python.version, this.user))
   }
@@ -159,13 +164,16 @@ export class TaskEnvironment {
   }
 
   private activate(): StepOutput {
-    const { environment, command, store, activations, record, node, findCopy } = this.init
-    const { inside, prefix, python, launcher } = environment
+    const { environment, command, store, activations, record, findCopy } = this.init
+    const { inside, prefix, python, launcher, script, homePath } = environment
     const copy = findCopy()
     // A guest's other commands could swap a folder on the way for a link.
     const inCopy = copy && inside && /^(?!\.\.?$)[^/]+$/.test(inside) ? join(copy, inside) : undefined
     if (inCopy && existsSync(join(inCopy, LAYER_MARKER)) && !store.isHeld(inCopy)) void store.remove(inCopy)
+    const notices = this.listNotices()
+    if (notices.length > 0) this.advice = this.failure ? 'environment_not_built' : 'environment_differs'
     const activation: Activation = {
+      advice: this.advice,
       first: copy && inside && command.files?.setup ? [join(copy, inside, 'bin')] : [],
       searchPath: this.init.readSearchPath(),
       last: this.last,
@@ -174,20 +182,17 @@ export class TaskEnvironment {
       entries: [...this.user.held].filter((one) => one !== this.layer),
     }
     activations.set(executionIdOf(record), activation)
-    const { sources, absent } = this.entry ? this.local : NO_LOCAL_PACKAGES
+    const { sources } = this.entry ? this.local : NO_LOCAL_PACKAGES
     const change = {
       launcher,
+      script,
       homePaths: [
         prefix ?? [],
+        homePath ?? [],
         inside ? relative(`/${command.files?.inside ?? ''}`, `/${inside}`) : [],
       ].flat(),
       installs: copy && sources.length > 0 ? [this.uv, ...sources.map((one) => join(copy, one))] : undefined,
     }
-    const notices = [
-      ...(this.failure ?? []),
-      ...(this.entry?.notices ?? []),
-      ...notice('environment.incomplete', { node, packages: [...absent, ...this.listUnusable()] }),
-    ]
     const output = buildActivationOutput(activation, change)
     return {
       ...output,
@@ -198,10 +203,23 @@ export class TaskEnvironment {
     }
   }
 
+  private listNotices(): readonly Notice[] {
+    const { node, environment } = this.init
+    const { scriptPath, unsentVariables: names } = environment
+    if (this.entry === undefined) return this.failure ?? []
+    return [
+      ...(this.failure ?? []),
+      ...this.entry.notices,
+      ...notice('environment.incomplete', { node, packages: [...this.local.absent, ...this.listUnusable()] }),
+      ...notice('environment.other_path', { node, path: scriptPath }),
+      ...notice('environment.unsent_variables', { names, first: names?.[0] }),
+    ]
+  }
+
   /** The compiled modules of editable packages that cannot be imported here. Many packages then fall back to Python code without a word. */
   private listUnusable(): string[] {
     const { extensions = [] } = this.init.environment
-    const platform = this.entry && this.installed?.platform
+    const platform = this.installed?.platform
     if (platform === undefined || platform === `${process.platform}-${process.arch}`) return []
     return this.init.command.files?.setup
       ? []
@@ -239,8 +257,18 @@ export class TaskEnvironment {
     }
     this.layer = layer
     store.hold(this.user, layer)
+    // uv would replace a layer whose Python has another patch version than `.python-version`.
+    const forUv = this.init.environment.isOfUv && {
+      UV_PROJECT_ENVIRONMENT: layer,
+      UV_PYTHON: installed.python,
+    }
     if (!isConda)
-      return { layer, prefix: layer, first: [join(layer, 'bin')], variables: { VIRTUAL_ENV: layer } }
+      return {
+        layer,
+        prefix: layer,
+        first: [join(layer, 'bin')],
+        variables: { VIRTUAL_ENV: layer, ...forUv },
+      }
     const scripts = tryOrUndefined(() => readdirSync(join(base, 'etc/conda/activate.d'))) ?? []
     return {
       layer,

@@ -156,7 +156,7 @@ export const taskSchema = z.object({
   error: absent(text),
   /** The code of `error` when the command could not be started, such as `exec.not_found`. */
   errorCode: optional(text),
-  /** A reason code for a mistake in the command's use of GPUs, such as `gpu_hidden`. */
+  /** A reason code for a fault in the command's Python environment or its use of GPUs, such as `gpu_hidden`. */
   advice: optional(text),
   /** Processes that were killed because they were still running when the command exited. */
   left: optional(list(z.object({ pid: number, command: text }))),

@@ -72,6 +72,7 @@ export class EnvironmentBuilder {
       else await this.createVenv(installer, installed.python, builder)
       if (installed.packages.length > 0)
         await new PipBuild(request).install(installed.packages, installed.overlapping)
+      if (installed.edits) await applyEdits(installer, installed)
       // What a task installs goes into its layer. A guest could not save its bytecode later.
       if (installed.conda)
         await installer.run(['sh', '-c', 'printf "[install]\\nuser = true\\n" >env/pip.conf'])
@@ -178,6 +179,26 @@ export class EnvironmentBuilder {
     }
     return store.require({ ...recipe, build: run }, user)
   }
+}
+
+/** Each file is replaced, because it is a hard link that other builds share. Its package may be absent. */
+const APPLY_EDITS = `import json, os, sys
+for name, text in json.load(open(sys.argv[1], encoding='utf8')):
+    path = os.path.join(sys.argv[2], name)
+    if os.path.exists(path):
+        os.unlink(path)
+        with open(path, 'wb') as file: file.write(text.encode('latin1'))`
+
+async function applyEdits(installer: Installer, { python, edits }: Installed): Promise<void> {
+  const list = installer.writeList([JSON.stringify(edits)])
+  const result = await installer.run([
+    'env/bin/python',
+    '-ISc',
+    APPLY_EDITS,
+    list,
+    `env/lib/python${python}/site-packages`,
+  ])
+  if (!result.isOk) throw buildFailure(result)
 }
 
 /** Most environments are the same with and without a GPU, and are then built once. */

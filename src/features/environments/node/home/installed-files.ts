@@ -1,7 +1,12 @@
 /** Reads which files an installed package has. */
 
+import { createHash } from 'node:crypto'
+import { statSync } from 'node:fs'
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
+import { checkLimit, LIMITS } from '../../../../base/index.ts'
+import type { Installed } from '../../core/installed.ts'
 
 export const readIfExists = (path: string): Promise<string> =>
   readFile(path, 'utf8').catch((cause: NodeJS.ErrnoException) => {
@@ -11,14 +16,18 @@ export const readIfExists = (path: string): Promise<string> =>
 
 const splitLines = (text: string): string[] => text.split(/\r?\n/).filter(Boolean)
 
-/** @returns each path, relative to `site-packages`, with its hash. */
-const parseRecord = (text: string): (readonly [string, string])[] =>
-  Array.from(text.matchAll(/^"?(.+?)"?,([^,\n]*),\d*\r?$/gm), ([, path = '', hash = '']) => [path, hash])
+/** The paths are relative to `site-packages`. */
+const parseRecord = (text: string): { path: string; hash: string; size: string }[] =>
+  Array.from(text.matchAll(/^"?(.+?)"?,([^,\n]*),(\d*)\r?$/gm), ([, path = '', hash = '', size = '']) => ({
+    path,
+    hash,
+    size,
+  }))
 
 /** @param info its metadata folder. @throws the errors of `node:fs`, also if the installer has left no list. */
 export async function listInstalledFiles(info: string): Promise<string[]> {
   if (info.endsWith('.dist-info'))
-    return parseRecord(await readFile(join(info, 'RECORD'), 'utf8')).map(([path]) =>
+    return parseRecord(await readFile(join(info, 'RECORD'), 'utf8')).map(({ path }) =>
       resolve(dirname(info), path),
     )
   return splitLines(await readFile(join(info, 'installed-files.txt'), 'utf8')).map((path) =>
@@ -26,24 +35,67 @@ export async function listInstalledFiles(info: string): Promise<string[]> {
   )
 }
 
+/** A Python file as its package has installed it. */
+export interface Module {
+  readonly hash: string
+  readonly size: number
+  /** A file with a later time may have been edited. */
+  knownMs: number
+}
+
 /**
- * Finds the packages that have another content for the same module, as the wheels of OpenCV do.
- * @param infos the metadata folder of each package. @returns their names, in the order of their installation.
+ * @param infos the metadata folder of each package.
+ * @returns the modules by their path, and in the order of their installation the packages that overwrite each other's, as those of OpenCV do.
  */
-export async function orderOverlapping(infos: ReadonlyMap<string, string>): Promise<string[]> {
-  const owners = new Map<string, { readonly name: string; readonly hash: string }>()
-  const names = new Set<string>()
-  for (const [name, info] of infos)
-    for (const [path, hash] of parseRecord(await readIfExists(join(info, 'RECORD')))) {
-      if (!/\.(py|so)$/.test(path)) continue
-      const other = owners.get(path)
-      if (other !== undefined && other.hash !== hash) names.add(other.name).add(name)
-      owners.set(path, { name, hash })
-    }
-  const timed = await Promise.all(
-    Array.from(names, async (name) => ({ name, ms: (await stat(infos.get(name) ?? '')).mtimeMs })),
+export async function readModules(
+  infos: ReadonlyMap<string, string>,
+): Promise<{ modules: ReadonlyMap<string, Module>; overlapping: string[] }> {
+  const packages = await Promise.all(
+    Array.from(infos, async ([name, info]) => ({ name, info, knownMs: (await stat(info)).mtimeMs })),
   )
-  return timed.sort((one, other) => one.ms - other.ms).map(({ name }) => name)
+  packages.sort((one, other) => one.knownMs - other.knownMs)
+  const files = new Map<string, Module & { readonly name: string }>()
+  const names = new Set<string>()
+  for (const { name, info, knownMs } of packages)
+    for (const { path, hash, size } of parseRecord(await readIfExists(join(info, 'RECORD')))) {
+      if (!/^(\w[^/]*\/)*[^/]+\.(py|so)$/.test(path) || !hash.startsWith('sha256=')) continue
+      const other = files.get(path)
+      if (other !== undefined && other.hash !== hash) names.add(other.name).add(name)
+      files.set(path, { name, hash, size: Number(size), knownMs })
+    }
+  return {
+    modules: new Map([...files].filter(([path]) => path.endsWith('.py'))),
+    overlapping: packages.flatMap(({ name }) => (names.has(name) ? name : [])),
+  }
+}
+
+/** An asynchronous `stat` takes several times as long, so the event loop gets its turn after this many. */
+const STATS_PER_TURN = 500
+
+/** Reads only the files whose size or time has changed. @throws CodedError `limit.exceeded` */
+export async function readEdits(
+  site: string,
+  modules: ReadonlyMap<string, Module>,
+): Promise<Installed['edits']> {
+  const edits: [string, string][] = []
+  let [count, bytes] = [0, 0]
+  for (const [path, module] of modules) {
+    if (++count % STATS_PER_TURN === 0) await setImmediate()
+    const stats = statSync(`${site}/${path}`, { throwIfNoEntry: false })
+    if (stats === undefined || (stats.size === module.size && stats.mtimeMs <= module.knownMs)) continue
+    const content = await readFile(join(site, path))
+    // Some wheels have their hashes in hex, or with padding.
+    const digest = createHash('sha256').update(content).digest()
+    if (module.hash.includes(digest.toString('base64url')) || module.hash.includes(digest.toString('hex')))
+      module.knownMs = stats.mtimeMs
+    else {
+      edits.push([path, content.toString('latin1')])
+      bytes += content.length
+      checkLimit(`the number of edited files in ${site}`, edits.length, LIMITS.uploadedPackageFilesMax)
+      checkLimit(`the bytes of the edited files in ${site}`, bytes, LIMITS.editedModulesBytesMax)
+    }
+  }
+  return edits.length > 0 ? edits : undefined
 }
 
 /** Such a script of setuptools has a few lines. */

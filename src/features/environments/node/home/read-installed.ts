@@ -15,7 +15,7 @@ import {
   normalizeName,
   type Package,
 } from '../../core/installed.ts'
-import { orderOverlapping, readIfExists } from './installed-files.ts'
+import { type Module, readIfExists, readModules } from './installed-files.ts'
 
 /** A package that came from a folder or file of this machine. */
 export interface LocalPackage {
@@ -30,6 +30,8 @@ export interface LocalPackage {
 export interface HomeEnvironment {
   readonly installed: Installed
   readonly local: readonly LocalPackage[]
+  /** Those of the packages in its own `site-packages`. */
+  readonly modules: ReadonlyMap<string, Module>
   /** Its `site-packages` comes first. These change with every installation. */
   readonly folders: readonly string[]
 }
@@ -84,7 +86,7 @@ export async function readInstalled(
         if (site === sites[0]) infos.set(name, info)
       }
     }
-  const overlapping = await orderOverlapping(infos)
+  const { modules, overlapping } = await readModules(infos)
   checkLimit(
     'the number of packages',
     packages.size + local.size + (conda?.packages.length ?? 0),
@@ -100,6 +102,7 @@ export async function readInstalled(
       overlapping: overlapping.length > 0 ? overlapping : undefined,
     },
     local: [...local.values()],
+    modules,
     folders: [toSite(prefix), ...sites, ...(meta ? [meta] : []), ...linkFolders, prefix],
   }
 }

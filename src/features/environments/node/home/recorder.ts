@@ -3,6 +3,7 @@
 import { statSync } from 'node:fs'
 import { CodedError, describeFileError, LIMITS, type PythonEnvironment } from '../../../../base/index.ts'
 import { pack } from '../packing.ts'
+import { readEdits } from './installed-files.ts'
 import { type HomeEnvironment, readInstalled } from './read-installed.ts'
 import { listExtensions, readLocalPackages } from './read-local.ts'
 
@@ -37,9 +38,15 @@ export class EnvironmentRecorder {
     if (prefix === undefined) return environment
     try {
       const { home, recorded } = await this.read(prefix, linkFolders, folder)
-      // A compiler makes these without an installation.
+      // These change without an installation.
+      const edits = await readEdits(home.folders[0] ?? '', home.modules)
       const extensions = folder === undefined ? [] : await listExtensions(home, folder)
-      return { ...environment, ...recorded, extensions: extensions.length > 0 ? extensions : undefined }
+      return {
+        ...environment,
+        ...recorded,
+        ...(edits && { packages: pack({ ...home.installed, edits }) }),
+        extensions: extensions.length > 0 ? extensions : undefined,
+      }
     } catch (cause) {
       if (cause instanceof CodedError) throw cause
       throw new CodedError(
