@@ -9,7 +9,7 @@ export const ENVIRONMENT_ERRORS = {
     'name another one with `--environment FOLDER`, or use the packages of the worker with `--no-environment`',
   ),
   'environment.setup_installs': entry(
-    'the command cannot have both the packages of {path} and those that the setup installs with {program}',
+    'the command cannot have both the packages of {path} and those that the setup installs: it names {word}',
     400,
     2,
     'leave out `--environment`, or remove the installation from `setup` in populi.project.toml',

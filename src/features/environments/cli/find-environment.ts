@@ -26,8 +26,9 @@ import { readIndexes } from './indexes.ts'
 /** These start no other program, so they need not wait for a build. */
 const WITHOUT_PYTHON =
   /^(cat|cp|date|df|diff|du|echo|false|free|grep|head|hostname|id|ls|lscpu|mkdir|mv|nproc|nvidia-smi|ps|pwd|rm|rocm-smi|sha256sum|sleep|stat|tail|tar|touch|true|uname|unzip|uptime|wc|whoami)$/
+/** A setup with such a word installs packages, or makes the environment in another way, as with `ln -s`. */
 const INSTALLER =
-  /(^|\/)(pip[\d.]*|pip-sync|uv|poetry|pipenv|pdm|hatch|pixi|conda|mamba|micromamba|venv|virtualenv|setup\.py)$/
+  /(^|\/)(pip[\d.]*|pip-sync|uv|poetry|pipenv|pdm|hatch|pixi|conda|mamba|micromamba|\.?venv|pyvenv\.cfg|virtualenv|setup\.py)$/
 const PRINT_PREFIX = ['python', '-c', 'import sys; print(sys.prefix)']
 
 const isEnvironment = (folder: string | undefined): folder is string =>
@@ -56,7 +57,7 @@ export async function findEnvironment(
   const words = [...command.words, ...ofSetup]
   const installer = ofSetup.find((word) => INSTALLER.test(word))
   if (installer !== undefined && named !== undefined)
-    throw new CodedError('environment.setup_installs', { program: basename(installer), path: named })
+    throw new CodedError('environment.setup_installs', { word: basename(installer), path: named })
   const tools = ENVIRONMENT_TOOLS.filter((tool) => words.includes(tool))
   const toInside = (path: string | undefined): string | undefined => {
     const found = folder && path && relative(folder.path, join(toRealPath(dirname(path)), basename(path)))
