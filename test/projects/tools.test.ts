@@ -13,13 +13,15 @@ import { TOOLS, type Tool } from './tools.ts'
 
 const CACHE = join(ROOT, 'node_modules/.cache')
 const ENV = {
-  PATH: `${CACHE}/projects/bin:${CACHE}/rust/bin:/usr/local/bin:/usr/bin:/bin`,
+  PATH: `${CACHE}/projects/bin:${CACHE}/rust/bin:/usr/local/bin:/usr/bin:/bin:${CACHE}/dbt/bin`,
   // A new environment builds its package with the setuptools of this one, so that no index is needed.
   TOOLS: globSync(`${CACHE}/torch/lib/python*/site-packages`)[0] ?? '',
   DVC_NO_ANALYTICS: '1',
   MLFLOW_DISABLE_TELEMETRY: 'true',
   WANDB_ERROR_REPORTING: 'false',
   HF_HUB_OFFLINE: '1',
+  DO_NOT_TRACK: '1',
+  MAVEN_OPTS: `-Dmaven.repo.local=${CACHE}/maven`,
   RUSTFLAGS: '-C linker=cc',
 }
 const VALUES = [1, 2, 3, 4]
@@ -47,17 +49,15 @@ async function createProject(mesh: LaptopAndDesk, { files, init = 'true', prepar
 const untilExplained = (user: UserShell, id: string, pattern: RegExp) =>
   expect.poll(() => user.out(`populi explain ${id}`), { interval: 2000 }).toMatch(pattern)
 
-const oracles = new Map<Tool, { outputs: unknown[]; answer: string }>()
-
 /** Python would use its bytecode of another branch, if the checkouts fall into one second. */
-async function runAtHome(mesh: LaptopAndDesk, tool: Tool) {
+async function runAtHome(mesh: LaptopAndDesk, tool: Tool, order: readonly number[]) {
   const user = await createProject(mesh, tool)
   const outputs = []
-  for (const value of VALUES.slice(1))
-    outputs.push(
-      lastLine(await user.out(`git checkout -q b${value}; rm -rf src/*/__pycache__; ${tool.command}`)),
+  for (const value of order)
+    outputs[value - 2] = lastLine(
+      await user.out(`git checkout -q b${value}; rm -rf src/*/__pycache__; ${tool.command}`),
     )
-  return { outputs, answer: await user.out(tool.ask) }
+  return { outputs, answer: await user.out(`git checkout -q b4; rm -rf src/*/__pycache__; ${tool.ask}`) }
 }
 
 describe.each(['allowed', 'forbidden'] as const)('with user namespaces %s', (namespaces) => {
@@ -92,9 +92,6 @@ describe.each(['allowed', 'forbidden'] as const)('with user namespaces %s', (nam
       expect([code, err]).toEqual([4, expect.stringContaining('allow user namespaces for bubblewrap')])
       return
     }
-    const atHome = oracles.get(tool) ?? (await runAtHome(mesh, tool))
-    oracles.set(tool, atHome)
-
     if (prepare) await type(user, onDesk('run', prepare))
     const alone = await type(user, `git checkout -q b2; ${onDesk('run', command)}`)
     const first = await type(
@@ -104,9 +101,11 @@ describe.each(['allowed', 'forbidden'] as const)('with user namespaces %s', (nam
     await untilExplained(user, first, /runs on desk/)
     const second = await type(user, `git checkout -q b4; ${onDesk('submit', command)}`)
     await untilExplained(user, second, /has completed|has failed|waits? for (another|the copy)/)
+    const hasPassed = (await user.out(`populi explain ${second}`)).includes('has completed')
     await type(user, `touch $GATE; populi wait ${first} ${second}`)
 
     const outputs = [alone, await user.out(`populi logs ${first}`), await user.out(`populi logs ${second}`)]
+    const atHome = await runAtHome(mesh, tool, hasPassed ? [2, 4, 3] : [2, 3, 4])
     expect({ outputs: outputs.map(lastLine), answer: await user.out(tool.ask) }).toEqual(atHome)
   })
 })

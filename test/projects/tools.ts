@@ -1,4 +1,7 @@
 /** Tiny projects that follow the tutorials of real tools. `VALUE` in a file is replaced by a number that differs between the branches. */
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { ROOT } from '../slices.ts'
 
 export interface Tool {
   readonly name: string
@@ -228,5 +231,56 @@ print(VALUE)
     },
     command: 'cargo run -q --offline',
     ask: 'cargo run -q --offline',
+  },
+  {
+    name: 'dbt',
+    files: {
+      'dbt_project.yml': 'name: tiny\nprofile: tiny\n',
+      'profiles.yml': 'tiny: {target: dev, outputs: {dev: {type: duckdb, path: ":memory:"}}}\n',
+      'seeds/numbers.csv': 'n\nVALUE\n',
+      'models/total.sql': `{{ config(materialized='external', location='target/total.csv') }}
+select sum(n) as total from {{ ref('numbers') }}
+`,
+      '.gitignore': 'target\nlogs\n.user.yml\n',
+    },
+    command: 'dbt build -q && cat target/total.csv',
+    ask: 'cat target/total.csv',
+  },
+  {
+    name: 'autotools',
+    files: {
+      'configure.ac':
+        'AC_INIT([tiny], [1])\nAM_INIT_AUTOMAKE([foreign])\nAC_PROG_CC\nAC_CONFIG_FILES([Makefile])\nAC_OUTPUT\n',
+      'Makefile.am': 'bin_PROGRAMS = tiny\ntiny_SOURCES = main.c\n',
+      'main.c': '#include <stdio.h>\nint main() { puts("VALUE"); }\n',
+      '.gitignore': '*\n!.gitignore\n!configure.ac\n!Makefile.am\n!main.c\n',
+    },
+    command: '{ [ -e Makefile ] || { autoreconf -i && ./configure; }; } && make && ./tiny',
+    options: '--same-path',
+    ask: 'touch main.c configure.ac; make -s >&2 && ./tiny && find . -name "*.from-*"',
+    needsMount: true,
+  },
+  {
+    name: 'Maven',
+    files: {
+      'pom.xml': readFileSync(join(ROOT, 'bootstrap/testbeds/projects/pom.xml'), 'utf8'),
+      'src/main/java/Tiny.java':
+        'public class Tiny { public static void main(String[] all) { System.out.println(VALUE); } }\n',
+      '.gitignore': 'target\n',
+    },
+    command: 'mvn -q -B --offline package >&2 && java -jar target/*.jar',
+    ask: 'ls target/*.jar && java -jar target/*.jar',
+  },
+  {
+    name: 'partitioned Parquet',
+    files: {
+      'write.py': `import duckdb
+duckdb.sql("copy (select range % [2, 4, 3, 2][VALUE] as part, VALUE as n from range(1000)) to 'out' (format parquet, partition_by part, overwrite)")
+print(duckdb.sql("select count(*), sum(n) from 'out/**/*.parquet'").fetchall())
+`,
+      '.gitignore': 'out\n',
+    },
+    command: 'python write.py',
+    ask: `python -c "import duckdb; print(duckdb.sql('select count(*), sum(n) from \\"out/**/*.parquet\\"').fetchall())"`,
   },
 ]
