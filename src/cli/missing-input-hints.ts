@@ -44,6 +44,11 @@ export function findMissingInputHint(
       ? missed && `${missed} is in this folder, which only \`--files\` uploads`
       : undefined
   }
+  const venv = Array.from(errors.matchAll(/([\w.-]{1,255})\/bin\//g), ([, name = '']) =>
+    join(folder.path, name),
+  ).find((path) => path !== request.environment?.prefix && existsSync(join(path, 'pyvenv.cfg')))
+  if (venv !== undefined && folder.setup === undefined && request.demand?.resources?.image === undefined)
+    return `the command did not get that virtual environment; \`--environment ${quoteForShell([relative(cwd, venv)])}\` gives it`
   const above = [...words].find(
     (word) => word.startsWith('../') && isHere(word) && join(folder.inside ?? '', word).startsWith('../'),
   )

@@ -75,6 +75,23 @@ test('a program in an environment needs no activation', async () => {
   ])
 })
 
+test.each([
+  ['docs:\n\tother/bin/sphinx', true, '.venv'],
+  ['. other/bin/activate', true, 'other'],
+  ['export PATH="$PWD/other/bin:$PATH"', true, 'other'],
+  ['export PATH := $(CURDIR)/other/bin:$(PATH)', false, 'other'],
+  ['VENV ?= other\nBIN = $(VENV)/bin', false, 'other'],
+])('a Makefile with %j, beside an active environment: %s, gets %s', async (Makefile, isActive, inside) => {
+  write({ 'p/Makefile': Makefile, 'p/other/pyvenv.cfg': '', 'p/other/bin/python': '' })
+  expect((await find('make', isActive ? activated() : {}))?.inside).toBe(inside)
+})
+
+test('a failure at an environment that the command did not get names the option', () => {
+  const errors = 'make: ../.venv/bin/python: No such file or directory'
+  const hint = findMissingInputHint({ cwd: join(root, 'p'), env: {} }, buildRequest('make'), errors, [])
+  expect(hint).toContain('`--environment .venv`')
+})
+
 test("conda's base counts only for a program of its own", async () => {
   const env = { CONDA_PREFIX: join(root, 'base'), CONDA_DEFAULT_ENV: 'base', PATH: join(root, 'base/bin') }
   expect([await find('make', env), (await find('python a.py', env))?.prefix]).toEqual([
@@ -83,7 +100,7 @@ test("conda's base counts only for a program of its own", async () => {
   ])
 })
 
-test('nothing is built with an image, a given PATH or a setup that installs packages', async () => {
+test('nothing is built with an image, a given PATH or a setup that makes an environment', async () => {
   const folder = { ...buildRequest('').folder, setup: { run: 'uv sync', when: [] } }
   const python = { version: '3.12', isPinned: false }
   expect(await find('python', activated(), { demand: { resources: { image: 'x' } } })).toBeUndefined()
@@ -96,7 +113,7 @@ test('nothing is built with an image, a given PATH or a setup that installs pack
 })
 
 test('any other setup keeps the environment', async () => {
-  const folder = { ...buildRequest('').folder, setup: { run: 'mkdir -p out', when: [] } }
+  const folder = { ...buildRequest('').folder, setup: { run: 'pip install -r requirements.txt', when: [] } }
   expect((await find('python', activated(), { folder }))?.prefix).toBe(join(root, 'p/.venv'))
 })
 
@@ -231,7 +248,7 @@ test('a legacy install is uploaded or named, and never looked up on an index', a
         ['site/fork.py', 'MINE = 1'],
         ['bin/fork', '#!/usr/bin/env python\nmain()'],
       ],
-      absent: [expect.stringMatching(/^fast .*--use-pep517/), expect.stringMatching(/^zipped /)],
+      absent: [expect.stringMatching(/^fast .*--use-pep517 fast==\d/), expect.stringMatching(/^zipped /)],
     },
   })
 })

@@ -26,9 +26,9 @@ import { readIndexes } from './indexes.ts'
 /** These start no other program, so they need not wait for a build. */
 const WITHOUT_PYTHON =
   /^(cat|cp|date|df|diff|du|echo|false|free|grep|head|hostname|id|ls|lscpu|mkdir|mv|nproc|nvidia-smi|ps|pwd|rm|rocm-smi|sha256sum|sleep|stat|tail|tar|touch|true|uname|unzip|uptime|wc|whoami)$/
-/** A setup with such a word installs packages, or makes the environment in another way, as with `ln -s`. */
+/** A setup with such a word makes an environment of its own. A plain `pip` installs into that of the command, as at home. */
 const INSTALLER =
-  /(^|\/)(pip[\d.]*|pip-sync|uv|poetry|pipenv|pdm|hatch|pixi|conda|mamba|micromamba|\.?venv|pyvenv\.cfg|virtualenv|setup\.py)$/
+  /(^|\/)(uv|poetry|pipenv|pdm|hatch|pixi|conda|mamba|micromamba|\.?venv(\/bin\/.*)?|pyvenv\.cfg|virtualenv)$/
 const PRINT_PREFIX = ['python', '-c', 'import sys; print(sys.prefix)']
 
 const isEnvironment = (folder: string | undefined): folder is string =>
@@ -122,19 +122,31 @@ function findByWords(shell: Shell, program: string, { words, folders }: CommandW
   const inPath = (env['PATH'] ?? '').split(':').map((one) => join(one, program))
   const typed = toPrefix(program.includes('/') ? program : (inPath.find((one) => existsSync(one)) ?? ''))
   // A script's absolute path may as well be meant for the worker.
-  const paths = words
-    .filter((word) => !word.startsWith('/'))
-    .flatMap((word) => listMeanings(expandHome(shell, word), folders))
-  // With `$(VENV)/bin/python`, another word is the folder.
-  const programs = words.flatMap((word) => (word.startsWith('$/bin/') ? word.slice('$/'.length) : []))
-  const ofScript = [
-    ...paths.map(toPrefix),
-    ...paths.filter((path) => programs.some((one) => existsSync(join(path, one)))),
-    // A script names conda's own installation only to activate another environment.
-  ].filter((path) => path && !existsSync(join(path, 'condabin')))
+  const toPaths = (some: readonly string[]): string[] =>
+    some
+      .filter((word) => !word.startsWith('/'))
+      .flatMap((word) => listMeanings(expandHome(shell, word), folders))
+  const listPrefixes = (programs: readonly string[]): (string | undefined)[] =>
+    [
+      ...toPaths(programs).map(toPrefix),
+      // With `$(VENV)/bin/python`, another word is the folder.
+      ...(programs.some((word) => word.startsWith('$/bin/')) ? toPaths(words) : []),
+      // A script names conda's own installation only to activate another environment.
+    ].filter((path) => path && !existsSync(join(path, 'condabin')))
+  // A `bin` in a list goes into `PATH`, which activates it too.
+  const activations = words.flatMap((word) =>
+    word.endsWith('/bin/activate') ? word : (/^([^:]*\/bin):/.exec(word)?.[1]?.concat('/activate') ?? []),
+  )
+  const programs = words.map((word) => word.replace(/\/bin$/, '/bin/python'))
   // Many shells activate conda's `base` unasked.
   const active = [env['VIRTUAL_ENV'], env['CONDA_DEFAULT_ENV'] === 'base' ? undefined : env['CONDA_PREFIX']]
-  const found = [typed, ...ofScript, ...(WITHOUT_PYTHON.test(program) ? [] : active)].find(isEnvironment)
+  // A script may never run the program that it names, so that comes last. If it does, the command fails with a hint.
+  const found = [
+    typed,
+    ...listPrefixes(activations),
+    ...(WITHOUT_PYTHON.test(program) ? [] : active),
+    ...listPrefixes(programs),
+  ].find(isEnvironment)
   if (found !== undefined || !words.includes('poetry')) return found
   return [join(findProject(cwd), '.venv'), askTool(shell, ['poetry', 'env', 'info', '--path'])].find(
     isEnvironment,

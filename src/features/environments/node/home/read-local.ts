@@ -29,6 +29,10 @@ const isBelow = (path: string, folder: string | undefined): boolean =>
 
 const toLatin1 = (text: string): string => Buffer.from(text).toString('latin1')
 
+/** Without its version, the printed command would update the package. */
+const readPin = (eggInfo: string): string =>
+  /-(\d[\w.]*?)(-|\.egg)/.exec(basename(eggInfo))?.[1]?.replace(/^/, '==') ?? ''
+
 /** @param folder the uploaded one. */
 export async function readLocalPackages(
   { local, folders: [site = ''] }: HomeEnvironment,
@@ -58,7 +62,7 @@ export async function readLocalPackages(
     if (fits) all.files.push(...files)
     else if (unknown.some((one) => one.source === source))
       all.absent.push(
-        `${name} (its origin is not recorded; install it again with \`pip install --force-reinstall --no-deps --use-pep517\`)`,
+        `${name} (its origin is not recorded; install it again with \`pip install --force-reinstall --no-deps --use-pep517 ${name}${readPin(source)}\`)`,
       )
     else if (folder !== undefined && isBelow(source, folder) && !isBelow(source, site))
       all.sources.push(relative(folder, source) || '.')
