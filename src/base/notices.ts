@@ -62,7 +62,7 @@ export const NOTICES = {
       'a program has the old version of {paths} open or mounted, and sees the new one only if it opens that again',
     'files.deleted':
       '`--delete` has deleted {paths}; `populi files {task} --to FOLDER` restores them while the store has space',
-    'files.not_deleted': 'the command deleted {paths}, but {cause}',
+    'files.not_deleted': '{what}, but {cause}',
     'files.repaired':
       'a power cut had damaged these results of earlier tasks, and they were restored from the store: {paths}',
     'files.decomposed':

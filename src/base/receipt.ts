@@ -32,6 +32,8 @@ const OUTCOMES = {
   collided: optional(paths),
   /** Where the results of earlier commands were saved that this one has deleted. */
   outdated: optional(paths),
+  /** Files that the command did not get, in a folder that it has made anew and where results have displaced others. */
+  leftOver: optional(paths),
   /** Links that were not made, because the disk has none. */
   unlinked: optional(paths),
   /** Replaced files and renamed folders that a local program had open, so that it still has the old ones. */

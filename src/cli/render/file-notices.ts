@@ -55,6 +55,8 @@ const OUTCOME_CODES = {
   stale: 'files.stale',
 } as const satisfies Partial<Record<Outcome, NoticeCode>>
 
+const withoutConflictLabel = (path: string): string => path.replace(/\.from-[^/]+-\d+(?=(\.[^/]*)?$)/, '')
+
 function describeConflict({ path, as, because = '', isDeferred }: Conflict): Notice[] {
   const known = Object.hasOwn(CONFLICT_CAUSES, because)
     ? CONFLICT_CAUSES[because]
@@ -105,7 +107,7 @@ export function listReceiptNotices(receipt: Receipt | undefined, task: string, l
       ),
     }),
     notice('files.collision', {
-      paths: list(outside(receipt?.collided)),
+      paths: list(outside(receipt?.collided).map((path) => (listsAll ? path : withoutConflictLabel(path)))),
       outcome: `the last one counts, and for 30 days ${restore} puts the other versions beside it`,
     }),
     receipt?.isFolderReplaced ? notice('files.folder_replaced', {}) : [],
@@ -116,6 +118,13 @@ export function listReceiptNotices(receipt: Receipt | undefined, task: string, l
     notice('files.displaced', {
       cause: 'results have displaced files that the command did not get',
       where: locate([...(receipt?.displaced ?? []), ...inside(receipt?.collided)]),
+    }),
+    notice('files.not_deleted', {
+      what: after(
+        'the results lie among older files that the command did not get: ',
+        receipt?.leftOver ?? [],
+      ),
+      cause: 'it can delete them only with `--with FOLDER --delete`',
     }),
     // The command would have deleted them at home too, without a word.
     notice('files.displaced', {
@@ -257,7 +266,10 @@ function listResultNotices(view: TaskView, folder: Folder, home: DownloadStateVi
   const hint = error?.hint?.replace('files TASK', `files ${task}`)
   return [
     notice('files.deleted', { paths: isCut ? `${formatFirstFew(removed, 0)} and many more` : removed, task }),
-    notice('files.not_deleted', { paths: stayed, cause }),
+    notice('files.not_deleted', {
+      what: stayed.length > 0 ? `the command deleted ${formatFirstFew(stayed)}` : undefined,
+      cause,
+    }),
     state === 'home' || hasOnlyCheckpoints
       ? []
       : state === 'waiting' && error

@@ -64,7 +64,7 @@ export interface HomePolicy extends DeletionPolicy {
   readonly mayAppend: boolean
   /** The final result follows, and reports whatever cannot have its name. */
   readonly isLive: boolean
-  /** The local file is read-only, and was writable for the command. */
+  /** The local file is read-only, and was writable for the command. For a deletion, that also goes for its folder. */
   readonly isProtected: boolean
   /** The result is a folder with nothing new in it. */
   readonly isOnlyTouched: boolean
@@ -264,7 +264,8 @@ function reconcileDeletion(versions: Versions, home: HomePolicy): Decision {
   const isResult = base !== undefined && writer !== 'user'
   const isWanted = (isOwnRotation || followsDeletion(versions, home, isResult)) && !home.isConfig
   // No content is at stake.
-  if (local === undefined || local === 'folder') return decide(isWanted ? 'take' : 'skip')
+  if (local === undefined || local === 'folder')
+    return decide(isWanted && !home.isProtected ? 'take' : 'skip')
   // Only `--delete` reaches the user's files, and not even that reaches one in use.
   if (!isWanted || home.isProtected || home.use() === 'writes') return decide('skip', 'stayed')
   // An edit outranks the deletion. A file that only looks unchanged is saved.

@@ -1,11 +1,13 @@
 /** What results displace leaves the tree (promise P11), and content decides where stamps mislead. */
 import {
+  chmodSync,
   cpSync,
   existsSync,
   readFileSync,
   renameSync,
   rmSync,
   statSync,
+  symlinkSync,
   utimesSync,
   writeFileSync,
 } from 'node:fs'
@@ -52,6 +54,42 @@ test('F1: a restore brings the trial back, keeps the result, and can be repeated
 
   expect([textsOf(mesh.folder), readFileSync(`${displaced}`, 'utf8')]).toEqual([{ 'out/0': 'trial' }, 'real'])
   expect(await restore(mesh, 1)).toMatchObject({ files: 1, displaced: [], beside: [] })
+})
+
+test('a restore into another folder replaces nothing there', async () => {
+  const mesh = new Household()
+  write(mesh.root, { 'project/.gitignore': 'a\n', 'project/a': 'trial', 'other/a': 'mine' })
+  await mesh.run('attic', (copy) => write(copy, { a: 'trained' }))
+  const to = join(mesh.root, 'other')
+  await mesh.call('desk', 'copyResults', { folder: mesh.folder, tasks: [[1, 1]], to, restores: true })
+  expect(textsOf(to)).toEqual({ a: 'mine', 'a.from-before-1': 'trial' })
+})
+
+test('the rest of a trial stays, and is named', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { '.gitignore': 'out\n', 'out/a=0/0': 'trial', 'out/a=1/0': 'trial' })
+  const begun = await mesh.begin('attic', await mesh.submit())
+  write(begun.folder, { 'out/a=0/0': 'real' })
+  await mesh.end(begun)
+  expect((await mesh.fetch(begun)).leftOver).toEqual(['out/a=1/0'])
+  expect(textsOf(mesh.folder)).toEqual({ 'out/a=0/0': 'real', 'out/a=1/0': 'trial' })
+})
+
+test("each run writes through the user's link to a folder", async () => {
+  const mesh = new Household()
+  write(mesh.root, { 'project/.gitignore': '', 'disk/0': '0' })
+  symlinkSync('../disk', join(mesh.folder, 'out'))
+  for (const step of ['1', '2']) await mesh.run('attic', (copy) => write(copy, { [`out/${step}`]: step }))
+  expect(textsOf(join(mesh.root, 'disk'))).toEqual({ 0: '0', 1: '1', 2: '2' })
+})
+
+test('a rewrite spares a write-protected folder', async () => {
+  const mesh = new Household()
+  await mesh.run('attic', (copy) => write(copy, { 'out/best/model': 'best' }))
+  chmodSync(join(mesh.folder, 'out/best'), 0o555)
+  await mesh.run('attic', rewrite({ 'out/new': 'new' }))
+  chmodSync(join(mesh.folder, 'out/best'), 0o755)
+  expect(textsOf(mesh.folder)).toEqual({ 'out/best/model': 'best', 'out/new': 'new' })
 })
 
 test.each([

@@ -103,7 +103,9 @@ export class FolderHistory {
   }
 
   onPlaced(entry: Entry): void {
-    this.written.push(entry)
+    // The user's link to a folder must not become a result, because no later one would follow it.
+    if (entry.kind !== 'folder' || !statIfExists(`${this.folder}/${entry.path}`)?.isSymbolicLink())
+      this.written.push(entry)
   }
 
   onDeleted(path: string): void {

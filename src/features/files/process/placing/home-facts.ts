@@ -181,7 +181,8 @@ export class HomeFacts {
           (mayAppend && placed?.early !== undefined),
         mayAppend: mayAppend && isInPlace && here?.nlink === 1,
         isLive: history?.source.isLive === true,
-        isProtected: isInPlace && this.isProtected(path, here),
+        isProtected:
+          isInPlace && (this.isProtected(path, here) || (!entry && this.isInProtectedFolder(path))),
         isOnlyTouched: this.onlyTouched.has(entry?.path ?? path),
         mayCountTwice: isFile(entry)
           ? entry.size > 0 && !(placed?.origin && haveSameStamps(placed.origin, entry))
@@ -239,6 +240,12 @@ export class HomeFacts {
     if (here?.isFile() !== true || !isReadOnly(here.mode)) return false
     const hadSameRights = !this.request.isByRoot || process.getuid?.() === 0
     return !hadSameRights || !isReadOnly(this.seenModeOf(path, here) ?? 0o200)
+  }
+
+  /** The write protection of a folder is not uploaded, so the command could delete what it could not here. */
+  private isInProtectedFolder(path: string): boolean {
+    const folder = this.stat(parentOf(path))
+    return folder !== undefined && isReadOnly(folder.mode)
   }
 
   /** @param here absent if the file was moved, which has changed its `ctimeMs`. */

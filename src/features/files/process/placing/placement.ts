@@ -95,6 +95,8 @@ class Placement {
   private readonly beside = new Map<string, Conflict>()
   /** Files that this run has not synced: displaced ones, and those that stand in for an equal result. */
   private readonly unsynced: string[] = []
+  /** The folders that were not uploaded, and in which a result has displaced a file. */
+  private readonly trialFolders = new Set<string>()
   private failure: { readonly path: string; readonly cause: unknown } | undefined
 
   constructor(request: PlaceResultsRequest, moves: AtomicFileMover) {
@@ -124,6 +126,7 @@ class Placement {
     for (const entry of entries) this.attempt(entry.path, () => this.place(entry))
     for (const path of journals) this.attempt(path, () => this.delete(path))
     this.mover.end()
+    for (const root of this.trialFolders) tryOrUndefined(() => this.noteLeftOver(root))
     if (topMode !== undefined) setMode(`${folder}/.`, toCopiedMode('folder', topMode))
     const times = folderTimes.flatMap(([path, ms]): FolderTimes => {
       const as = path === '' ? undefined : this.folderAt(path)
@@ -160,7 +163,26 @@ class Placement {
     for (const notice of notices)
       if (!isSavedOutcome(notice)) this.note(notice, path)
       else if (saved !== undefined) this.note(notice, saved)
+    const root = notices.includes('displaced') && this.findUnsentFolder(path)
+    if (root) this.trialFolders.add(root)
     if (saved === undefined ? action === 'equal' : !isAbsolute(saved)) this.unsynced.push(saved ?? path)
+  }
+
+  /** The outermost folder above `path` that the command did not get. */
+  private findUnsentFolder(path: string): string | undefined {
+    const folder = parentOf(path)
+    if (folder === '' || this.request.sent.has(folder)) return undefined
+    return this.findUnsentFolder(folder) ?? folder
+  }
+
+  /** Nothing shows whether the command would have deleted the rest of a trial, so that stays. */
+  private noteLeftOver(root: string): void {
+    const saved = this.notices.get('displaced') ?? new Set<string>()
+    const known = new Set([...Array.from(this.placed.values(), ({ path }) => path), ...saved])
+    let count = 0
+    const omits = (path: string): boolean => !known.has(`${root}/${path}`) && ++count > LIMITS.namedPathsMax
+    for (const { kind, path } of walk(this.facts.at(root), omits))
+      if (kind !== 'folder' && !known.has(`${root}/${path}`)) this.note('leftOver', `${root}/${path}`)
   }
 
   private folderAt(path: string): string | undefined {

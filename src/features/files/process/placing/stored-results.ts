@@ -73,7 +73,7 @@ export async function copyStoredResults(
   return { ...summary, beside: named(summary.beside), missing: named(summary.missing) }
 }
 
-/** Gives the files that the tasks have displaced their names again. The files that have those names are displaced in turn. */
+/** Gives the files that the tasks have displaced their names again. The files that have those names are displaced in turn, except in another folder. */
 export function restoreDisplaced(
   store: FolderSnapshotStore,
   { folder, tasks, to }: FilesOpRequest<'copyResults'>,
@@ -100,7 +100,7 @@ export function restoreDisplaced(
           deleted: [],
           deletes: false,
           displaces: true,
-          submittedMs: Number.POSITIVE_INFINITY,
+          ...(to === folder && { submittedMs: Number.POSITIVE_INFINITY }),
           label: `before-${task}`,
           barrier: store.barrier,
           saveOutside: (path, from) => store.displaced.save(`${task}-restore`, path, from),
