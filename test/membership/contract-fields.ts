@@ -137,6 +137,7 @@ export const ADDITIVE_FIELDS: readonly string[] = [
   'limit_obstacles',
   'no_commands',
   'no_guests',
+  'no_mount',
   'container_engine',
   'container_engine_down',
   'gpus_withheld',
