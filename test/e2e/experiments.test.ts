@@ -117,7 +117,10 @@ describe.each(['here', 'nas'])('3 real nodes, with --keeper %s', (keeper) => {
     it('the retry of an array warns of the log, and its advice fetches the missing rows', async () => {
       const { err } = await user.does(`${cancelled(143, '--array 1-1')}; populi wait -q $(populi retry $id)`)
       const advice = /the new task lacks .*; `(.*?)`/.exec(err)?.[1]
-      expect(await user.out(`${advice} >&2; cat ck/last log log.from-* | xargs`)).toBe('2 2 1')
+      expect(
+        await user.out(`${advice} >&2; ${advice?.replace('--get', '--restore')} >&2
+        cat ck/last log log.from-* | xargs`),
+      ).toBe('2 2 1')
     })
 
     it('a retry starts afresh when the checkpoints were deleted', async () => {
@@ -151,12 +154,12 @@ db.close()`,
     expect(await user.out('ls')).toBe('db\nserve.py')
   })
 
-  it('a late result does not replace that of a later command, which has the old content', async () => {
+  it('a late result displaces that of a later command, also if that has the old content', async () => {
     const out =
       await user.out(`echo A > out; id=$(${S} -- sh -c 'touch ${outside}/began; ${until('go')}; echo B > out')
       ${until('began')}; populi run --files --on attic -- sh -c 'echo A > out'
-      touch ${outside}/go; populi wait -q $id; cat out out.from-*`)
-    expect(out).toBe('A\nB')
+      touch ${outside}/go; populi wait -q $id; populi files $id --restore >&2; cat out out.from-*`)
+    expect(out).toBe('B\nA')
   })
 
   it('a task says that it lacks the files of a task in --after that a reboot has ended', async () => {

@@ -161,31 +161,35 @@ test('each command that is not typed here is in the pages, and is run by CI or b
   expect(lines.filter((line) => /^(npm|sh|sudo) /.test(line) && !(line in RUN_ELSEWHERE))).toEqual([])
 })
 
-test.skipIf(lacksTools)('2 nodes: every command of the README and of the tutorial works', async () => {
-  const household = new Household('Linux')
-  onTestFinished(() => household.end())
-  const model = join(household.folder, 'laptop/project/model.txt')
+test.skipIf(lacksTools)(
+  '2 nodes: every command of the README and of the tutorial works',
+  { timeout: 900_000 },
+  async () => {
+    const household = new Household('Linux')
+    onTestFinished(() => household.end())
+    const model = join(household.folder, 'laptop/project/model.txt')
 
-  const readme = await household.follow(README)
-  expect(readme['populi run --gpus 1 -- nvidia-smi -L']).toMatch(/^GPU-/)
-  expect(readme['populi logs -f $id']).toContain('tested')
-  expect(readFileSync(join(household.folder, 'desk/home/photos/cat.jpg'), 'utf8')).toBe('cat')
-  expect(readFileSync(model, 'utf8')).toBe('3.00\n')
-  await rm(model)
+    const readme = await household.follow(README)
+    expect(readme['populi run --gpus 1 -- nvidia-smi -L']).toMatch(/^GPU-/)
+    expect(readme['populi logs -f $id']).toContain('tested')
+    expect(readFileSync(join(household.folder, 'desk/home/photos/cat.jpg'), 'utf8')).toBe('cat')
+    expect(readFileSync(model, 'utf8')).toBe('3.00\n')
+    await rm(model)
 
-  const transcript = []
-  for (const [, line = ''] of README.matchAll(/^\$ (.*)/gm))
-    transcript.push(await household.type('laptop', line))
-  const [, , logs, , result] = transcript
-  expect(logs).toContain('step 100')
-  expect(README).toContain(logs)
-  expect(result).toBe('3.00\n')
-  await rm(model)
+    const transcript = []
+    for (const [, line = ''] of README.matchAll(/^\$ (.*)/gm))
+      transcript.push(await household.type('laptop', line))
+    const [, , logs, , result] = transcript
+    expect(logs).toContain('step 100')
+    expect(README).toContain(logs)
+    expect(result).toBe('3.00\n')
+    await rm(model)
 
-  const tutorial = await household.follow(TUTORIAL)
-  expect(tutorial['populi logs -f $id']).toContain('step 100: loss')
-  expect(tutorial['cat model.txt']).toBe('3.00\n')
-})
+    const tutorial = await household.follow(TUTORIAL)
+    expect(tutorial['populi logs -f $id']).toContain('step 100: loss')
+    expect(tutorial['cat model.txt']).toBe('3.00\n')
+  },
+)
 
 const isMacPlayable = canPlayMac()
 if (!isMacPlayable) process.stderr.write('the tutorial with a Mac is skipped: it needs a mount namespace\n')

@@ -341,7 +341,7 @@ export class FolderHistory {
   }
 
   private edit(): void {
-    const { home } = this.model
+    const { home, beside } = this.model
     const [what, path] = [
       this.pick(['write', 'write', 'delete', 'switch']),
       this.pick(['config', 'model', 'rows']),
@@ -352,6 +352,7 @@ export class FolderHistory {
       const gone = path === 'config' ? 'runs' : path
       this.shell(`rm -rf ${gone}`)
       for (const one of Object.keys(home)) if (one.startsWith(gone)) delete home[one]
+      for (const text of beside) if (gone === 'runs' && text.startsWith('part ')) beside.delete(text)
     } else {
       this.branch = this.branch === 'main' ? 'idea' : 'main'
       this.shell(`git checkout -q ${this.branch}`)
