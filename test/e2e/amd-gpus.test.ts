@@ -78,11 +78,11 @@ describe('2 real nodes, one with two AMD cards, an APU and a desktop', () => {
       '0 [0] pci-0000_03_00_0!',
       `${UUID} [0] pci-0000_04_00_0!`,
     ])
-    const [third, plain] = await Promise.all([
-      typed('run --gpus 1 --no-wait -- true'),
-      typed('run -q --on attic --env HIP_VISIBLE_DEVICES=0 -- sh -c', SHOW),
-    ])
+    // Until the worker's next record arrives, the cards count as held for those tasks.
+    let third = await typed('run --gpus 1 --no-wait -- true')
+    while (third.err.includes('held for a task')) third = await typed('run --gpus 1 --no-wait -- true')
     expect(third.err).toContain('leased to other tasks')
+    const plain = await typed('run -q --on attic --env HIP_VISIBLE_DEVICES=0 -- sh -c', SHOW)
     expect(plain.out).toMatch(/^\d+ unset \[\] unset\n$/)
     await Promise.all(tasks.map(({ end }) => end()))
     expect((await typed('run -q --gpus 2 -- sh -c', SHOW)).out).toContain(` 0,${UUID} [0,1] unset`)

@@ -101,6 +101,7 @@ const TASKS: Record<string, Record<string, Sample>> = {
     'shared-folder': [true, ANY_TEXT, 'worker.command.files.shared'],
     after: ['earlier:any', true, 'request.after.0.anyEnd'],
     'no-same-path': [true, true],
+    'keep-beside': [true, true, 'task.demand.resources.extra.keep_beside'],
     environment: ['venv', ANY_TEXT, 'worker.command.environment.packages'],
   },
   everywhere: { label: ['big', ['big']], everywhere: [true, ['attic'], 'task.array.machines'] },

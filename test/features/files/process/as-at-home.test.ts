@@ -2,6 +2,7 @@
 import {
   appendFileSync,
   chmodSync,
+  existsSync,
   lstatSync,
   mkdirSync,
   readdirSync,
@@ -170,7 +171,8 @@ test.each(SEEDS)(
       if (isRunning) await mesh.end(begun)
       const before = contentOf(mesh.folder)
       await mesh.fetch(begun, { deletes: random.float() < 0.5, isReleased: random.float() < 0.8 })
-      const after = textsOf(contentOf(mesh.folder))
+      const displaced = join(mesh.root, 'desk/displaced')
+      const after = [mesh.folder, displaced].filter(existsSync).flatMap((one) => textsOf(contentOf(one)))
       const differing = (from: Record<string, string>): string[] =>
         Object.keys(from).flatMap((path) => {
           const [now = '', old] = textsOf({
