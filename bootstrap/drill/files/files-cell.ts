@@ -36,7 +36,11 @@ export async function playFilesCell(
   const roles = await mesh.whole()
   const startedAt = performance.now()
   const { submitter, worker, third } = roles
-  const project = new Project(join(submitter.home, basename(folder)), seed)
+  const project = new Project(
+    join(submitter.home, basename(folder)),
+    seed,
+    join(submitter.node.dataDir, 'files/displaced'),
+  )
   const lifecycle = new TaskLifecycle(join(folder, 'life'), project.work)
   const { holds } = roles[step.at]
   holds.arm(step.hook, step.isRepeated ? new Random(seed).integer(1, RESULTS) : undefined)

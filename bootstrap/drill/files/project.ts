@@ -15,12 +15,14 @@ const REWRITTEN = 'model'
 
 export class Project {
   readonly folder: string
+  private readonly displaced: string
   private readonly before: ReadonlyMap<string, string>
   private readonly resultBytes: number
 
-  /** @param folder does not exist yet. */
-  constructor(folder: string, seed: number) {
+  /** @param folder does not exist yet. @param displaced where its node keeps displaced files, of no other project. */
+  constructor(folder: string, seed: number, displaced: string) {
     this.folder = folder
+    this.displaced = displaced
     const random = new Random(seed)
     const text = (): string =>
       String.fromCharCode(97 + random.integer(0, 25)).repeat(random.integer(0, BYTES_MAX))
@@ -53,7 +55,7 @@ printf '%s\\n' "$me" > ${OWN}
 
   /** What is wrong in the folder after the task. @param executions those that came to their own end. */
   problems(executions: readonly string[]): readonly string[] {
-    const now = this.read()
+    const now = readFolder(this.folder)
     const [author = ''] = (now.get('runs/7/0') ?? '').split('\n')
     if (!executions.includes(author))
       return [`the results are not those of an execution that ended by itself: "${author}"`]
@@ -68,21 +70,17 @@ printf '%s\\n' "$me" > ${OWN}
         `${signed}${'0'.repeat(this.resultBytes)}\n`,
       ]),
     ])
-    const beside = [...now].filter(([path]) => path.startsWith(`${OWN}.from-`))
-    for (const [path] of beside) now.delete(path)
     const found = [...new Set([...expected.keys(), ...now.keys()])].flatMap((path) =>
       differenceOf(path, expected.get(path), now.get(path)),
     )
-    if (beside.length !== 1 || beside[0]?.[1] !== this.before.get(OWN))
-      found.push(
-        `${OWN}: the user's version is not the one file beside it: ${beside.map(([path]) => path).join(' ')}`,
-      )
+    if (!this.readDisplaced().some(([path, text]) => path === OWN && text === this.before.get(OWN)))
+      found.push(`${OWN}: the user's version cannot be restored`)
     return found
   }
 
   /** Promise P11, after everything was fetched. @param executions those that have written all their files. */
   lost(executions: readonly string[]): readonly string[] {
-    const now = [...this.read()]
+    const now = [...readFolder(this.folder), ...this.readDisplaced()]
     const written = [LOG, REWRITTEN, OWN, ...Array.from({ length: RESULTS }, (_, index) => `runs/7/${index}`)]
     const versionsOf = (path: string): string[] =>
       now.flatMap(([name, text]) => (name.replace(/\.from-[^./]+/, '') === path ? [text] : []))
@@ -102,19 +100,23 @@ printf '%s\\n' "$me" > ${OWN}
   }
 
   remove(): void {
-    rmSync(this.folder, { recursive: true, force: true })
+    for (const folder of [this.folder, this.displaced]) rmSync(folder, { recursive: true, force: true })
   }
 
-  private read(): Map<string, string> {
-    if (!existsSync(this.folder)) return new Map()
-    const all = readdirSync(this.folder, { recursive: true, withFileTypes: true })
-    return new Map(
-      all
-        .filter((entry) => !entry.isDirectory() || entry.name === '.populi')
-        .map((entry) => join(entry.parentPath, entry.name))
-        .map((path) => [path.slice(this.folder.length + 1), textOf(path)]),
-    )
+  private readDisplaced(): [path: string, text: string][] {
+    return Array.from(readFolder(this.displaced), ([path, text]) => [path.replace(/^\d+\//, ''), text])
   }
+}
+
+function readFolder(folder: string): Map<string, string> {
+  if (!existsSync(folder)) return new Map()
+  const all = readdirSync(folder, { recursive: true, withFileTypes: true })
+  return new Map(
+    all
+      .filter((entry) => !entry.isDirectory() || entry.name === '.populi')
+      .map((entry) => join(entry.parentPath, entry.name))
+      .map((path) => [path.slice(folder.length + 1), textOf(path)]),
+  )
 }
 
 function textOf(path: string): string {

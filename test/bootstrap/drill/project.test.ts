@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { appendFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
@@ -14,10 +14,11 @@ let author: string
 
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'populi-test-'))
-  project = new Project(join(root, 'thesis'), 7)
+  project = new Project(join(root, 'thesis'), 7, join(root, 'displaced'))
   author = run()
-  // As the results are downloaded: a file of the user that was not uploaded gets another name.
-  writeFileSync(join(project.folder, 'runs/own.from-before-4711'), 'mine\n')
+  // As the results are downloaded: a file of the user that was not uploaded is displaced.
+  mkdirSync(join(root, 'displaced/4711/runs'), { recursive: true })
+  writeFileSync(join(root, 'displaced/4711/runs/own'), 'mine\n')
 })
 
 afterEach(() => rmSync(root, { recursive: true }))

@@ -224,6 +224,8 @@ function displaceUnseen(
   const isCollision = local === 'file' && (isOfOtherTask(writer) || writer === 'same_task')
   if (displaces && isCollision) {
     if (isOfDatabase() || home.wasEdited()) return undefined
+    // The files of an earlier attempt come only if the user asks for them, and must then be in sight.
+    if (home.isOlder && writer === 'same_task') return undefined
     return home.isOlder ? decide('save', 'collided') : decide('displace', 'collided', stale())
   }
   // It is the output of a trial, which the command was not given. Beside its successor, a database would lose its journals.
