@@ -88,6 +88,8 @@ export class FilesClient {
   async serve(tree: FileTreeDescriptor): Promise<FilesOpResult<'serve'>> {
     const served = await this.call('serve', tree)
     this.served.add(served.id)
+    // The end of the call has started the timer, because nothing was served yet.
+    clearTimeout(this.idle)
     this.servedPort = served.port
     return served
   }

@@ -1,8 +1,8 @@
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
-import { silentLogger } from '../../../../src/base/index.ts'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { LIMITS, silentLogger } from '../../../../src/base/index.ts'
 import {
   FilesClient,
   servedTreeAccessSchema,
@@ -51,4 +51,17 @@ test('an answer of another node is checked', () => {
   const { hosts: _, ...served } = source
   expect(servedTreeAccessSchema.safeParse(served).success).toBe(true)
   expect(servedTreeAccessSchema.safeParse({ ...served, port: 0 }).success).toBe(false)
+})
+
+test('the process stays while it serves a tree, however long that takes', async () => {
+  const [files, path] = [client(), mkdtempSync(join(tmpdir(), 'populi-files-'))]
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  onTestFinished(() => {
+    vi.useRealTimers()
+    rmSync(path, { recursive: true })
+  })
+  const { id, port } = await files.serve({ kind: 'path', path })
+  vi.advanceTimersByTime(2 * LIMITS.filesIdleMs)
+  expect(files.port).toBe(port)
+  await files.stopServing(id)
 })
