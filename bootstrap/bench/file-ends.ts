@@ -5,6 +5,7 @@ import { mkdir, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { silentLogger } from '../../src/base/index.ts'
 import { FilesClient } from '../../src/features/files/process/index.ts'
+import { deleteTree } from '../../src/os/index.ts'
 import { BenchFailure } from './bench-failure.ts'
 import type { SshServer } from './ssh-server.ts'
 
@@ -13,6 +14,8 @@ export interface FileEnds {
   transfer(folder: string, place: string): Promise<void>
   /** The same as `populi cp` does it. */
   copy(folder: string, place: string): Promise<void>
+  /** The same as `--dataset` does it. */
+  dataset(folder: string, place: string): Promise<void>
   remove(place: string): Promise<void>
 }
 
@@ -51,9 +54,29 @@ export class PopuliEnds implements FileEnds {
     await this.source.stopServing(served.id)
   }
 
+  async dataset(folder: string, place: string): Promise<void> {
+    const version = join(this.folder, place, 'first')
+    const old = this.places.has(place) ? version : undefined
+    const [served, isIntact] = await Promise.all([
+      this.source.serve({ kind: 'dataset', path: folder, reader: place }),
+      old !== undefined && this.target.call('checkDataset', { version }),
+    ])
+    const next = old === undefined ? version : join(this.folder, place, 'next')
+    const { outcome } = await this.target.call('syncDataset', {
+      from: { ...served, hosts: ['127.0.0.1'] },
+      old,
+      isIntact,
+      next,
+    })
+    if (outcome !== (old === undefined ? 'new' : 'same'))
+      throw new BenchFailure(`the data set has ended as ${outcome}`)
+    this.places.set(place, version)
+    await this.source.stopServing(served.id)
+  }
+
   async remove(place: string): Promise<void> {
     await this.target.call('release', { execution: place })
-    await rm(dirname(this.places.get(place) ?? ''), { recursive: true })
+    await deleteTree(dirname(this.places.get(place) ?? ''))
   }
 
   async start(): Promise<void> {
@@ -88,6 +111,8 @@ export class RsyncEnds implements FileEnds {
   }
 
   readonly copy = (folder: string, place: string): Promise<void> => this.transfer(folder, place)
+
+  readonly dataset = this.copy
 
   remove(place: string): Promise<void> {
     return rm(join(this.folder, place), { recursive: true })

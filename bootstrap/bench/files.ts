@@ -10,6 +10,7 @@ import { setTimeout as rest } from 'node:timers/promises'
 import type { Bench, Report } from './bench.ts'
 import { BenchFailure } from './bench-failure.ts'
 import { type FileEnds, PopuliEnds, RsyncEnds } from './file-ends.ts'
+import type { FILES_ROWS } from './options.ts'
 import { SshServer } from './ssh-server.ts'
 import { median, rounded } from './stats.ts'
 
@@ -22,7 +23,7 @@ const SMALL_BYTES_MAX = 8192
 export const REST_MS = 2500
 
 interface Case {
-  readonly name: 'smallFiles' | 'largeFile' | 'unchanged' | 'oneByte' | 'copyAgain'
+  readonly name: (typeof FILES_ROWS)[number]
   readonly what: string
   /** Makes the folder. @param part the part of the usual size, from 0 to 1. */
   readonly make: (folder: string, part: number) => void
@@ -30,7 +31,9 @@ interface Case {
   readonly change?: (folder: string) => void
   /** Short transfers get more rounds, because other programs on the machine disturb them more. */
   readonly isShort?: boolean
-  readonly way?: 'copy'
+  readonly way?: 'copy' | 'dataset'
+  /** It takes so long that it runs only if `--rows` names it. */
+  readonly isOnRequest?: boolean
 }
 
 const SHORT_ROUNDS = 5
@@ -66,7 +69,18 @@ const CASES: readonly Case[] = [
     change: () => undefined,
     way: 'copy',
   },
+  ...listDatasetCases('dataset', 100_000),
+  ...listDatasetCases('datasetMillion', 1_000_000).map((one) => ({ ...one, isOnRequest: true })),
 ]
+
+function listDatasetCases(name: 'dataset' | 'datasetMillion', count: number): Case[] {
+  const what = `data set of ${count.toLocaleString('en')} files`
+  const make: Case['make'] = (folder, part) => writeSmallFiles(folder, count * part)
+  return [
+    { name, what, make, way: 'dataset' },
+    { name: `${name}Again`, what: `unchanged ${what}`, make, way: 'dataset', change: () => undefined },
+  ]
+}
 
 type Statistics = Record<Case['name'], number>
 
@@ -78,23 +92,27 @@ export async function reportFiles({ options, folder, say, started }: Bench): Pro
     ? [new RsyncEnds(join(folder, 'rsync'), ssh), new RsyncEnds(join(folder, 'fsync'), ssh, '--fsync')]
     : []
   const [own, plain, fsync] = [{} as Statistics, {} as Statistics, {} as Statistics]
-  for (const one of CASES) {
+  const cases = CASES.filter(({ name, isOnRequest }) => options.rows?.includes(name) ?? !isOnRequest)
+  for (const one of cases) {
     const source = join(folder, one.name)
     mkdirSync(source)
     one.make(source, options.percent / 100)
     const rounds = options.rounds * (one.isShort === true ? SHORT_ROUNDS : 1)
-    const times = await measure(one, source, [ours, ...peers], rounds)
-    const [ownMs = 0, plainMs = 0, fsyncMs = 0] = times.map((all) => rounded(median(all), 0))
+    // Syncing each file of a data set would take hours.
+    const times = await measure(one, source, [ours, ...peers.slice(0, one.way === 'dataset' ? 1 : 2)], rounds)
+    const [ownMs = 0, plainMs = 0, fsyncMs] = times.map((all) => rounded(median(all), 0))
     own[one.name] = ownMs
     plain[one.name] = plainMs
-    fsync[one.name] = fsyncMs
+    if (fsyncMs !== undefined) fsync[one.name] = fsyncMs
     say(
-      `${one.what.padEnd(36)} populi ${ownMs} ms${ssh ? `   rsync ${plainMs} ms   rsync --fsync ${fsyncMs} ms` : ''}`,
+      `${one.what.padEnd(40)} populi ${ownMs} ms${ssh ? `   rsync ${plainMs} ms` : ''}${fsyncMs ? `   rsync --fsync ${fsyncMs} ms` : ''}`,
     )
   }
   if (ssh === undefined) return { ours: own, peer: null, ratio: null }
   const ratioTo = (peer: Statistics) =>
-    Object.fromEntries(CASES.map(({ name }) => [name, rounded(own[name] / peer[name])]))
+    Object.fromEntries(
+      cases.flatMap(({ name }) => (name in peer ? [[name, rounded(own[name] / peer[name])]] : [])),
+    )
   return {
     ours: own,
     peer: { name: 'rsync', version, ...plain, fsync },

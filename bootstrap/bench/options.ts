@@ -3,6 +3,17 @@ import { parseArgs } from 'node:util'
 import { LINKS } from '../testbeds/link/slow-link.ts'
 import { BenchFailure } from './bench-failure.ts'
 
+export const FILES_ROWS = [
+  'smallFiles',
+  'largeFile',
+  'unchanged',
+  'oneByte',
+  'copyAgain',
+  'dataset',
+  'datasetAgain',
+  'datasetMillion',
+  'datasetMillionAgain',
+] as const
 const WAN_ROWS = ['csv', 'first-run', 'edit-run', 'many-files', 'each', 'array', 'idle', 'beside-upload']
 export const QUEUE_DAYS = ['calm', 'busy', 'away', 'uploads', 'members'] as const
 
@@ -61,7 +72,7 @@ export const USAGE = `npm run bench -- NAME [options]
   --peer http   the comparison that tasks makes by default
   --peer release  compares with the last release (leases, tasks); start and edit-run always do
   --link NAME   wan: only away or only hotspot
-  --rows A,B    wan: only some of ${WAN_ROWS.join(', ')}
+  --rows A,B    wan: only some of ${WAN_ROWS.join(', ')}; files: of ${FILES_ROWS.join(', ')}
   --day NAME    queue: only one of ${QUEUE_DAYS.join(', ')}
   --environment FOLDER  edit-run: our runs get this Python environment, and are compared with ours without it
   --trace FILE  queue: takes the jobs from a CSV file with the columns submitted_s,duration_s,gpus,team
@@ -205,7 +216,9 @@ export function readOptions(argv: readonly string[]): BenchOptions {
     peer: readPeer(bench, shape, values.peer),
     tuned: values.tuned,
     link: values.link && oneOf('link', values.link, Object.keys(LINKS)),
-    rows: values.rows?.split(',').map((row) => oneOf('rows', row, WAN_ROWS)),
+    rows: values.rows
+      ?.split(',')
+      .map((row) => oneOf('rows', row, bench === 'files' ? [...FILES_ROWS] : WAN_ROWS)),
     day: values.day && oneOf('day', values.day, QUEUE_DAYS),
     trace: values.trace,
     environment: values.environment,

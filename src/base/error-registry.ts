@@ -2,6 +2,7 @@ import { type ErrorEntry, entry } from './error-entry.ts'
 import { CROSS_MACHINE_TASK_ERRORS } from './errors-of/anywhere.ts'
 import { BACKUP_ERRORS } from './errors-of/backup.ts'
 import { CONTAINER_ERRORS } from './errors-of/containers.ts'
+import { DATASET_ERRORS } from './errors-of/datasets.ts'
 import { DOCTOR_ERRORS } from './errors-of/doctor.ts'
 import { ENROLMENT_ERRORS } from './errors-of/enrolment.ts'
 import { ENVIRONMENT_ERRORS } from './errors-of/environments.ts'
@@ -250,6 +251,7 @@ export const ERRORS = {
   ...SECRET_ERRORS,
   ...GUEST_ERRORS,
   ...ENVIRONMENT_ERRORS,
+  ...DATASET_ERRORS,
   ...ROLLOUT_ERRORS,
   ...DASHBOARD_ERRORS,
   ...MODELS_ERRORS,

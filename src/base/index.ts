@@ -75,7 +75,7 @@ export {
   pythonEnvironmentSchema,
 } from './python-environment.ts'
 export { Random } from './random.ts'
-export { REASONS, type Reason } from './reasons.ts'
+export { isStepWait, REASONS, type Reason } from './reasons.ts'
 export {
   abridgeReceipt,
   type Conflict,
@@ -93,12 +93,15 @@ export {
 export {
   acceptsGpuKind,
   type Demand,
+  datasetStatesSchema,
+  formatDatasetState,
   GPU_KIND_CHOICES,
   GPU_KINDS,
   type GpuKind,
   IMAGE_NAME_PATTERN,
   imageBuildSchema,
   imageCommandPlaceholder,
+  listDatasetOptions,
   needsMount,
   needsNvidia,
   neverRestarts,

@@ -68,6 +68,8 @@ export const NOTICES = {
     'files.decomposed':
       'Linux does not find these names as people type them, because they are stored in the Unicode form NFD; rename them, or use a pattern: {paths}',
     'files.old_node': '{node} needs an update{effect}',
+    'dataset.old_copy':
+      '{source} is out of reach, so the command gets the data set {name} as it was {age} ago',
     'task.code_changed':
       'the code has changed since task {task}: {paths}; `populi retry --same-code {task}` runs it as it was',
     'task.other_image':

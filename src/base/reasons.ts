@@ -191,6 +191,10 @@ export const REASONS = {
     'the task has to wait for the copy of its folder that an editable install or a build folder leads to, because the worker cannot mount its own copy there',
     '`--same-path` names the cause, and `--no-same-path` starts it at once',
   ),
+  dataset_away: reason(
+    'the task waits for a machine that has one of its data sets, because its worker has no complete copy',
+    'switch that machine on',
+  ),
   database_in_use: reason(
     'the task waits for another task of its folder that uses the same SQLite database, because two copies of one cannot be merged',
     'members of an array with `--shared-folder` use it together, and `--no-same-path` starts the task at once',
@@ -566,3 +570,9 @@ export const REASONS = {
 } as const satisfies Record<string, ReasonEntry>
 
 export type Reason = keyof typeof REASONS
+
+/** Whether a worker gives this reason for a task that may wait there for hours before its start. */
+export const isStepWait = (
+  reason: string | undefined,
+): reason is 'copy_in_use' | 'database_in_use' | 'dataset_away' =>
+  reason === 'copy_in_use' || reason === 'database_in_use' || reason === 'dataset_away'

@@ -4,6 +4,7 @@
  */
 import { z } from 'zod'
 import { LIMITS } from './limits.ts'
+import { formatSize } from './size-text.ts'
 
 /** Such as `550`, `550.54` or `12.4`. Versions are compared number by number. */
 const version = z.string().regex(/^\d{1,5}(\.\d{1,5}){0,3}$/, 'must be a version such as 550.54')
@@ -142,3 +143,23 @@ export const workTypeOf = ({ workType, resources = {} }: Demand): WorkType =>
 /** Whether the worker has to mount the folder for `--same-path`. In an image, the engine does that. */
 export const needsMount = (resources: Resources | undefined): boolean =>
   resources?.extra?.['same_path'] === true && resources.image === undefined
+
+/** The values of `--dataset`, which only its feature reads further. */
+export const listDatasetOptions = (resources: Resources | undefined): readonly string[] =>
+  [resources?.extra?.['datasets'] ?? []].flat().map(String)
+
+/** The state in which a task had a data set. Equal states have the same names, sizes and modification times. */
+export const datasetStatesSchema = z
+  .array(
+    z.object({
+      name: z.string().max(LIMITS.copyPathCharsMax),
+      state: z.string().max(LIMITS.idBytesMax),
+      files: z.int().min(0),
+      bytes: z.int().min(0),
+    }),
+  )
+  .max(LIMITS.taskDatasetsMax)
+type DatasetState = z.output<typeof datasetStatesSchema>[number]
+
+export const formatDatasetState = ({ state, files, bytes }: DatasetState): string =>
+  `${files} ${files === 1 ? 'file' : 'files'}, ${formatSize(bytes)}, state ${state}`

@@ -213,6 +213,8 @@ export interface CliFeature extends SettingsContributor, TaskOptionsProvider {
   readonly commands?: CommandAdders
   /** Adds to the request of a new task what only the user's shell knows. @param flags by the names that commander gives them. */
   completeRequest?(cli: Cli, flags: object, request: RunRequest): Promise<RunRequest>
+  /** Why this machine has to stay on, although a keeper has the task. */
+  findNeed?(cli: Cli, task: TaskView): Promise<string | undefined>
   /** Finds a task by name or id prefix. @returns `undefined` if the argument should be treated as a full task id. */
   findTask?(cli: Cli, typed: string, ends: boolean): Promise<TaskId | undefined>
   /** Shortens the task ids in the commands of a notice. @returns `undefined` at once if it has none, so that it is not delayed. */
@@ -241,4 +243,9 @@ export interface CliFeature extends SettingsContributor, TaskOptionsProvider {
   adviseOwner?(cli: Cli, lends: boolean): Promise<readonly string[]>
   /** `populi expel`: the work that stops when `nodes` are expelled, as fields of `--json` and as text. */
   endsWith?(cli: Cli, nodes: readonly string[]): Promise<{ readonly fields: object; readonly text: string }>
+}
+
+export async function findFeatureNeed(cli: Cli, task: TaskView): Promise<string | undefined> {
+  if (task.submitter === undefined || task.endedUnixMs !== undefined) return undefined
+  return (await Promise.all(cli.features.map((one) => one.findNeed?.(cli, task)))).find(Boolean)
 }

@@ -11,6 +11,7 @@ export interface FolderOptions {
   readonly files?: boolean
   readonly with?: readonly string[]
   readonly keep?: readonly string[]
+  readonly dataset?: readonly string[]
   readonly delete?: boolean
   readonly checkpoint?: string
   readonly followEdits?: boolean
@@ -22,6 +23,8 @@ export interface FolderOptions {
     readonly setup: ProjectSetup | undefined
     /** Paths in the project file's `with` that do not exist yet. */
     readonly unmade: readonly string[]
+    /** The file's values of `dataset`, which begin at `path`. */
+    readonly datasets: readonly string[]
   }
 }
 

@@ -26,6 +26,7 @@ export { nodeLogPath } from './detached-node.ts'
 export { reportError } from './errors.ts'
 export { EXIT_FAILED, exitCodeOfDamage, exitCodeOfSignal, exitCodeOfTask } from './exit-code.ts'
 export { TransferProgressLine } from './files-line.ts'
+export type { FolderOptions } from './folder-options.ts'
 export {
   COMMON_OPTIONS,
   type CommandMetadata,
@@ -37,7 +38,7 @@ export {
 export { groupCommandsByHeading } from './help/layout.ts'
 export { absolutePath, type CliIo, createStreamSink, type OutputSink } from './io.ts'
 export { adaptErrorToDataDir } from './local-advice.ts'
-export { checkNodeSupportsOptions, checkNodeSupportsRequest } from './older-node.ts'
+export { checkNodeSupportsOptions, checkNodeSupportsRequest, isOlderNode } from './older-node.ts'
 export {
   choiceOptionParser,
   createOptionParser,

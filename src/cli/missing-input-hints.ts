@@ -5,7 +5,7 @@ import { isAbsolute, join, relative, resolve } from 'node:path'
 import { PROJECT_TOOLS, quoteForShell } from '../base/index.ts'
 import type { ExcludedPathView, RunRequest, TaskView } from '../node/control/index.ts'
 import type { CliIo } from './io.ts'
-import { relativeToStart } from './render/file-notices.ts'
+import { formatDatasetAdvice, relativeToStart } from './render/file-notices.ts'
 
 /** The worker has values of its own for these. */
 const OF_THE_MACHINE =
@@ -63,8 +63,8 @@ export function findMissingInputHint(
   }
   const missed = leftOut.find(isNamed)
   const path = missed && relativeToStart(missed, folder.inside)
-  return path
-    ? `${path} was not uploaded; \`--with ${quoteForShell([path])}\` uploads it`
+  return missed && path
+    ? `${path} was not uploaded; \`--with ${quoteForShell([path])}\` uploads it${formatDatasetAdvice([missed], folder.inside)}`
     : (findSetupHint(request, errors) ??
         (hasOtherEnvironment(task) ? undefined : findModuleHint({ cwd, env }, request, errors)))
 }

@@ -57,7 +57,7 @@ export interface TaskMountPath {
   readonly path: string
   /** True for one of the owner's `[paths]`; false if the node created the path for the task. */
   readonly isNamedPath: boolean
-  /** Only for a sandbox, in which named paths are read-only too. */
+  /** In a sandbox, named paths are read-only too. */
   readonly isReadOnly?: boolean
   /** Further places at which a container sees the path. A sandbox has them too, unless the path is a named one. */
   readonly mounts?: readonly { readonly target: string; readonly isReadOnly: boolean }[]

@@ -6,6 +6,7 @@ import { artifactsFeature } from './artifacts/index.ts'
 import { backupFeature } from './backup/index.ts'
 import { builtImagesFeature } from './built-images/index.ts'
 import { dashboardFeature } from './dashboard/index.ts'
+import { datasetsFeature } from './datasets/index.ts'
 import { doctorFeature } from './doctor/index.ts'
 import { environmentsFeature } from './environments/index.ts'
 import type { Feature } from './feature.ts'
@@ -37,6 +38,7 @@ export const FEATURES = [
   secretsFeature,
   filesFeature,
   samePathFeature,
+  datasetsFeature,
   environmentsFeature,
   liveFeature,
   artifactsFeature,

@@ -111,6 +111,7 @@ export {
   checkRequestedNode,
   resolveFallbackPolicy,
 } from './submitter/placing.ts'
+export { readPreparationId } from './submitter/preparation-plan.ts'
 export { buildRetryRequest } from './submitter/repeated-task.ts'
 export { Submission } from './submitter/submission.ts'
 export { COPIED_LOG_PREFIX, Submitter } from './submitter/submitter.ts'
@@ -141,7 +142,13 @@ export {
 export { PACKAGE_URL, VERSION } from './version.ts'
 export { executionIdOf } from './worker/execution-spec.ts'
 export { abbreviatePeerId } from './worker/reservations.ts'
-export { type AttemptStep, type StepInit, type StepOutput, untilAborted } from './worker/steps/step.ts'
+export {
+  type AttemptStep,
+  StepFailure,
+  type StepInit,
+  type StepOutput,
+  untilAborted,
+} from './worker/steps/step.ts'
 export { Worker } from './worker/worker.ts'
 export type { WorkerAttempt } from './worker/worker-attempt.ts'
 export type { Executor, TaskFiles, TaskGpuAllocator } from './worker/worker-context.ts'

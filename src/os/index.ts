@@ -9,6 +9,7 @@ export {
   usableCores,
   usableMemoryBytes,
 } from './capacity.ts'
+export { deleteTree } from './delete-tree.ts'
 export { keepDiskReserve, readFreeBytes, releaseDiskReserveIfFull } from './disk-reserve.ts'
 export { makeFolder, makeFolderSync, replaceFileSync, syncPath, syncPathSync, syncTree } from './durable.ts'
 export { ignoresModes, isOpenByConsent, UNSUPPORTED_CODES } from './file-modes.ts'
@@ -94,3 +95,4 @@ export { isOutsideMacDesktop } from './macos/session.ts'
 export { assertPortFreeOnMacos } from './macos/shadowed-port.ts'
 export { NODE_FLAGS } from './node-flags.ts'
 export { hasBattery, isOnBattery } from './power.ts'
+export { KeyedSerialQueue } from './serial-queue.ts'

@@ -9,6 +9,7 @@ import { z } from 'zod'
 import {
   bytesSchema,
   CodedError,
+  datasetStatesSchema,
   decodeZeroCopy,
   encode,
   type LeaseId,
@@ -262,6 +263,8 @@ export const executionOutcomeSchema = z.object({
   usage: usageSchema.optional(),
   /** Additive: the models of its GPUs. */
   gpus: z.array(z.string().max(LIMITS.idBytesMax)).max(LIMITS.gpuDevicesMax).optional(),
+  /** Additive: the data sets as the command had them. */
+  datasets: datasetStatesSchema.optional(),
   /** How long the worker was suspended or frozen shortly before the execution ended. Not in the legacy contract. */
   sleptMs: positive.optional(),
   /** Additive: the files that the command created or changed in the uploaded folder. The worker keeps them for the submitter. */

@@ -81,6 +81,8 @@ const reattachSchema = z.object({
     .optional(),
   /** How the command has got its Python environment, as JSON. */
   environment: z.string().optional(),
+  /** The data sets that the command has, as JSON. */
+  datasets: z.string().optional(),
   /** Lines that precede the command's output. */
   notices: z.string(),
 })

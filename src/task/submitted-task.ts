@@ -19,6 +19,7 @@
 
 import {
   isReservationShortage,
+  isStepWait,
   type LeaseId,
   type PeerId,
   type Reason,
@@ -445,11 +446,7 @@ export class SubmittedTask {
   private onUploadProgress({ files, filesTotal, bytes, bytesTotal, pull, waits }: TaskFilesMessage): void {
     if (!this.attempt.isWanted) return this.attempt.sendCancel()
     if (pull !== undefined) return this.recorder.do({ type: 'pulling', pull })
-    if (
-      (waits === 'copy_in_use' || waits === 'database_in_use') &&
-      this.record.state === 'offered' &&
-      this.record.reason !== waits
-    )
+    if (isStepWait(waits) && this.record.state === 'offered' && this.record.reason !== waits)
       this.recorder.enter('offered', { reason: waits })
     this.recorder.do({ type: 'files-going', progress: { files, filesTotal, bytes, bytesTotal } })
   }

@@ -66,6 +66,11 @@ const TASKS: Record<string, Record<string, Sample>> = {
     with: ['lines', ['lines'], 'task.folder.also'],
     keep: ['build', expect.arrayContaining(['build']), 'task.folder.keep'],
     live: ['logs', ['logs']],
+    dataset: [
+      'photos',
+      [expect.stringMatching(/^desk:.*\/photos:photos$/)],
+      'task.demand.resources.extra.datasets',
+    ],
     'same-path': [true, true],
     checkpoint: ['saved', 'saved', 'worker.command.files.checkpoint'],
     delete: [true, true, 'task.folder.deletes'],
@@ -200,6 +205,8 @@ function makeFolder() {
   const cwd = join(mkdtempSync(join(root, 'user-')), 'project')
   mkdirSync(join(cwd, 'venv/lib/python3.12/site-packages'), { recursive: true })
   writeFileSync(join(cwd, 'venv/pyvenv.cfg'), 'version = 3.12.1')
+  mkdirSync(join(cwd, 'photos'))
+  writeFileSync(join(cwd, 'photos/one'), '')
   writeFileSync(join(cwd, 'lines'), 'first\nsecond\n')
   writeFileSync(join(cwd, 'variables'), 'B=2\n')
   return cwd

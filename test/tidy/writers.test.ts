@@ -13,6 +13,7 @@ const UNSYNCED: Readonly<Record<string, string>> = {
   'src/exec/delegation.ts': 'it writes to the kernel',
   'src/exec/journal.ts': 'the processes that it names end with the power',
   'src/features/doctor/cli/self-test/index.ts': 'the input of a test, in a temporary folder',
+  'src/features/datasets/node/store.ts': 'a version counts only after a check of its files',
   'src/features/environments/node/build/installer.ts': 'the installer reads the list at once',
   'src/features/environments/node/download-main.ts': 'the store syncs the entry',
   'src/features/environments/node/layer.ts': 'each attempt writes its layer again',

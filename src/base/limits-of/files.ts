@@ -132,8 +132,20 @@ export const FILES_LIMITS = {
   copySilenceMsMax: 600_000,
   /** Length of a path of `populi cp`: the longest that Linux opens. */
   copyPathCharsMax: 4096,
-  /** The manifest of a folder: 500,000 files with long paths. A larger one is refused with `wire.malformed`. */
-  folderManifestBytesMax: 128 * MiB,
+  /** The manifest of a folder: `datasetEntriesMax` files with paths of 130 bytes. A larger one is refused with `wire.malformed`. */
+  folderManifestBytesMax: 512 * MiB,
+  /** Files and folders in one data set, twice those of ImageNet. Above the limit, it is refused with `limit.exceeded`. */
+  datasetEntriesMax: 3_000_000,
+  /** For an ignored folder of this size, the notice names `--dataset` beside `--with`. */
+  datasetAdvisedBytesMin: 100 * MiB,
+  /** Data sets of one task. More are refused with `limit.exceeded`. */
+  taskDatasetsMax: 32,
+  /** The time in which a machine has to list a data set, as on a disk that has none of it in its cache. After that, the worker asks again. */
+  datasetListingMsMax: 900_000,
+  /** How long a task that has GPUs waits for the source of a data set. After that, its attempt fails. A task without them waits on. */
+  datasetAwaitedMsMax: 60_000,
+  /** Tasks and arrays for which a worker remembers that it has checked a data set. Above the limit, the oldest is checked again. */
+  datasetChecksMax: 1024,
   /**
    * The usual maximum of blocks per file. For larger files the block size grows, up to 16 MiB. Each block has a checksum for comparison
    * with an older version of the file.

@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import { type Notice, notice, present, type TaskId, toCodedError, tryOrUndefined } from '../../base/index.ts'
 import type { TaskView } from '../../node/control/index.ts'
 import { refuseConflictingOptions } from '../array-options.ts'
-import { addCommand, type Cli, VERBOSE_OPTION } from '../command.ts'
+import { addCommand, type Cli, findFeatureNeed, VERBOSE_OPTION } from '../command.ts'
 import { checkNodeSupportsOptions } from '../older-node.ts'
 import { listFileNotices, listUploadNotices } from '../render/file-notices.ts'
 import { findWaitingResults, formatDownloadSummary } from '../render/files.ts'
@@ -75,7 +75,10 @@ export function addRetryCommand(cli: Cli, program: Command): void {
             `the new task comes after task ${again.afterRetries.join(', ')}, the retry of its --after`,
           again.noKeeper
             ? `this machine has to stay on, because no other machine keeps the task (${again.noKeeper})`
-            : again.typedOn && !again.folder?.isCopy && formatKeeperNote(again),
+            : again.typedOn &&
+              !again.folder?.isCopy &&
+              !cli.json &&
+              ((await findFeatureNeed(cli, again)) ?? formatKeeperNote(again)),
         ]
         for (const line of cli.json ? [] : lines) if (line) await cli.say(`populi: ${line}\n`)
       },

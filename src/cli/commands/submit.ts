@@ -2,6 +2,7 @@ import type { Command } from 'commander'
 import {
   CodedError,
   isServer,
+  isStepWait,
   type Notice,
   neverRestarts,
   notice,
@@ -11,7 +12,7 @@ import {
 import { findControlSocket, type RunRequest, type TaskView, toJson } from '../../node/control/index.ts'
 import type { Dependencies } from '../../node/task-options/index.ts'
 import { applyArrayOptions } from '../array-options.ts'
-import { addCommand, type Cli, VERBOSE_OPTION } from '../command.ts'
+import { addCommand, type Cli, findFeatureNeed, VERBOSE_OPTION } from '../command.ts'
 import { exitCodeOfTask } from '../exit-code.ts'
 import { TransferProgressLine } from '../files-line.ts'
 import { checkNodeSupportsRequest, isOlderNode } from '../older-node.ts'
@@ -200,8 +201,6 @@ export function addSubmitCommand(cli: Cli, program: Command): void {
 const POLL_EVERY_MS = 250
 
 const STARTING: readonly string[] = ['placing', 'leasing', 'offered']
-/** With these reasons, the worker has the files, and the task may wait there for hours. */
-const TURNS: readonly string[] = ['copy_in_use', 'database_in_use']
 
 /** Says whether this machine may sleep. On a terminal, it first shows the upload until that is known. Ctrl-C does not cancel the task. */
 async function describeNeed(cli: Cli, first: TaskView, request: RunRequest): Promise<string | undefined> {
@@ -209,9 +208,10 @@ async function describeNeed(cli: Cli, first: TaskView, request: RunRequest): Pro
   const isUnderWay = ({ state, source, needsThisNode, reason = '' }: TaskView): boolean =>
     first.submitter === undefined
       ? uploads &&
-        (STARTING.includes(state) ? !TURNS.includes(reason) : state === 'queued' && reason === 'preparing')
+        (STARTING.includes(state) ? !isStepWait(reason) : state === 'queued' && reason === 'preparing')
       : source === 'note' && needsThisNode !== undefined
-  if (!cli.io.stderr.isTerminal || !isUnderWay(first)) return keeperText(first, request)
+  if (!cli.io.stderr.isTerminal || !isUnderWay(first))
+    return (await findFeatureNeed(cli, first)) ?? keeperText(first, request)
   const line = new TransferProgressLine(cli.io)
   let task = first
   while (isUnderWay(task)) {
@@ -225,7 +225,10 @@ async function describeNeed(cli: Cli, first: TaskView, request: RunRequest): Pro
   await line.clear()
   if (first.submitter !== undefined && task.submitter === undefined)
     return `${first.submitter} has refused the task, so this machine has to stay on`
-  if (first.submitter !== undefined) return keeperText(task, request) ?? `task ${formatTaskEndClause(task)}`
+  if (first.submitter !== undefined)
+    return (
+      (await findFeatureNeed(cli, task)) ?? keeperText(task, request) ?? `task ${formatTaskEndClause(task)}`
+    )
   const needsThisNode = task.state === 'queued' ? 'waits_here' : first.needsThisNode
   const isFree = task.state === 'running' && needsThisNode === undefined
   return isFree

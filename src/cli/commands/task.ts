@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { formatMemory, quoteForShell } from '../../base/index.ts'
+import { formatDatasetState, formatMemory, quoteForShell } from '../../base/index.ts'
 import { formatLocalIso } from '../../base/values/index.ts'
 import type { TaskDetailView } from '../../node/control/index.ts'
 import { isMacos } from '../../os/index.ts'
@@ -95,6 +95,7 @@ function renderTask(
       ],
       ['Ray', task.ray ? 'on every machine; the first one is the head, and runs the command' : undefined],
       ['secrets', task.secrets && Object.keys(task.secrets).join(', ')],
+      ['data sets', task.datasets?.map((one) => `${one.name} (${formatDatasetState(one)})`).join(', ')],
       ['limits', formatResourceLimits(task.demand)],
       ['used', usageText(task)],
       ['work type', task.demand.workType],

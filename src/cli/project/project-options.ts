@@ -1,6 +1,6 @@
 /**
  * Merges `populi.project.toml` into the options of `run` and `submit`. The command line overrides the file, except that variables,
- * `--with` and `--keep` are combined.
+ * `--with`, `--keep` and `--dataset` are combined.
  */
 
 import { existsSync } from 'node:fs'
@@ -21,7 +21,7 @@ const RUN_FLAGS = ['--tty', '--interactive', '--quiet']
 const ARRAY_KINDS = ['array', 'each', 'everywhere']
 
 /** For these options, command-line values are added to the file's values. */
-const ADDED_TO = ['env', 'envFile', 'secret', 'with', 'keep']
+const ADDED_TO = ['env', 'envFile', 'secret', 'with', 'keep', 'dataset']
 
 /** @param command used to find out which options were given on the command line. @throws CodedError `project.*` */
 export async function applyProjectOptions<Options extends TaskFlags>(
@@ -63,9 +63,9 @@ export async function applyProjectOptions<Options extends TaskFlags>(
   )
   cli.project = effectText(path, sets, merged.files === true, setup)
   // The file's `with` paths need not exist yet, because one of the project's commands may create them.
-  const { with: also = [] }: Partial<TaskFlags> = inFile
+  const { with: also = [], dataset: datasets = [] }: Partial<TaskFlags> = inFile
   const unmade = also.filter((one) => !/[*?[]/.test(one) && !existsSync(one))
-  return { ...options, ...merged, projectFolder: { path: root, setup, unmade } }
+  return { ...options, ...merged, projectFolder: { path: root, setup, unmade, datasets } }
 }
 
 /** Summarizes the project file's effects for the user (folder upload, options set); `undefined` if it has none. */
@@ -84,9 +84,21 @@ function effectText(
 
 /** Merges command-line and project file options. If one selects `--cwd` and the other `--files`, which conflict, the command line wins. */
 function merge(typed: Partial<TaskFlags>, inFile: Partial<TaskFlags>): Partial<TaskFlags> {
-  const { files, with: also, keep = [], delete: deletes, cwd, env, envFile, secret, ...rest } = inFile
+  const {
+    files,
+    with: also,
+    keep = [],
+    delete: deletes,
+    cwd,
+    env,
+    envFile,
+    secret,
+    dataset: _,
+    ...rest
+  } = inFile
   const common = { ...rest, ...typed, projectVariables: { env, envFile, secret } }
-  const isAsked = typed.files === true || typed.with !== undefined || typed.keep !== undefined
+  const isAsked =
+    typed.files === true || typed.with !== undefined || (typed.keep ?? typed.dataset) !== undefined
   const isInFile = files ?? (cwd === undefined || also !== undefined)
   const isUploaded = isAsked || (isInFile && typed.cwd === undefined)
   const place = cwd === undefined || isAsked ? {} : { cwd }

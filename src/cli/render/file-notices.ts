@@ -30,8 +30,21 @@ export function listUploadNotices(sent: NonNullable<Folder['sent']>, start = '')
   const refusal = envFile
     ? `, and a line \`${basename(envFile)}\` in .populiignore keeps it here without this notice`
     : ''
-  const advice = `\`${options}\` uploads ${paths.length === 1 ? 'it' : 'those'}${refusal}`
+  const advice = `\`${options}\` uploads ${paths.length === 1 ? 'it' : 'those'}${refusal}${formatDatasetAdvice(
+    sent.leftOut.filter(({ isNew }) => isNew),
+    start,
+  )}`
   return [...fromWarnings(sent), ...notice('files.not_uploaded', { cause: '', paths, advice })]
+}
+
+/** The size is unknown for a folder with very many files. */
+export function formatDatasetAdvice(leftOut: readonly ExcludedPathView[], start = ''): string {
+  const data = leftOut.find(
+    ({ path, because, isFolder, bytes = Number.POSITIVE_INFINITY }) =>
+      isFolder && !/[*:]/.test(path) && (because === 'leads_out' || bytes >= LIMITS.datasetAdvisedBytesMin),
+  )
+  const option = data && quoteForShell(['--dataset', relativeToStart(data, start)])
+  return option ? `, and for data that is only read, \`${option}\` keeps one copy on each worker` : ''
 }
 
 export const relativeToStart = ({ path }: Pick<ExcludedPathView, 'path'>, start = ''): string =>

@@ -184,10 +184,10 @@ const noDetachKeys = (engine: EngineName): string =>
 
 /** A path is also mounted at its own place, to which `@NAME` and absolute links refer. `:ro` applies there too. */
 function folderArguments(
-  { path, isNamedPath, mounts = [] }: TaskMountPath,
+  { path, isNamedPath, isReadOnly = false, mounts = [] }: TaskMountPath,
   isConfined: boolean,
 ): readonly string[] {
-  const own = { target: path, isReadOnly: mounts.some(({ isReadOnly }) => isReadOnly) }
+  const own = { target: path, isReadOnly: isReadOnly || mounts.some((one) => one.isReadOnly) }
   return [own, ...mounts.filter(({ target }) => target !== path)].map(({ target, isReadOnly }) =>
     mount(path, target, isReadOnly || (isConfined && isNamedPath)),
   )

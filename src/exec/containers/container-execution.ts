@@ -123,7 +123,11 @@ export class ContainerExecution implements Execution {
     const isOwn = container.inside === undefined
     if (isOwn) {
       mkdirSync(gate, { recursive: true, mode: 0o700 })
-      await this.context.removal.track(name, engine, spec.folders ?? [])
+      await this.context.removal.track(
+        name,
+        engine,
+        spec.folders?.filter(({ isReadOnly }) => !isReadOnly) ?? [],
+      )
     }
     const { env, ...account } = await this.chooseAccount(usual)
     this.failureHint = describeUnusedDefaults(container, account.user)

@@ -22,7 +22,8 @@ export const filesFeature = defineFeature({
   commands: { cp: addCp, files: addFiles },
 })
 
-export { areNested, areOverlapping } from './core/index.ts'
-export type { FileTransfers, WorkerCopies } from './node/index.ts'
+export { areNested, areOverlapping, DATASETS_FOLDER, isAtOrBelow } from './core/index.ts'
+export type { FilesService, FileTransfers, WorkerCopies } from './node/index.ts'
 export type { KeeperFiles } from './node/keeper-files.ts'
 export type { TaskCache } from './node/kept-files-manager.ts'
+export type { DatasetSummary } from './process/index.ts'

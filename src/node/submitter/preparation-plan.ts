@@ -4,6 +4,7 @@ import {
   isInstallerVariable,
   isServer,
   LIMITS,
+  listDatasetOptions,
   type PeerId,
   type PythonEnvironment,
   type TaskId,
@@ -49,7 +50,11 @@ function findEnvironmentToPrepare(record: TaskRecord): PythonEnvironment | undef
 
 export function needsPreparation(record: TaskRecord): boolean {
   const { gpus = 0, image } = record.demand.resources ?? {}
-  return gpus > 0 && (image ?? findFolderToPrepare(record) ?? findEnvironmentToPrepare(record)) !== undefined
+  const [dataset] = listDatasetOptions(record.demand.resources)
+  return (
+    gpus > 0 &&
+    (image ?? dataset ?? findFolderToPrepare(record) ?? findEnvironmentToPrepare(record)) !== undefined
+  )
 }
 
 /** The members of an array share one preparation, unless each has its own snapshot. */

@@ -3,6 +3,7 @@
 import {
   CodedError,
   formatSize,
+  isStepWait,
   LIMITS,
   type NodeId,
   type PeerId,
@@ -62,14 +63,15 @@ interface TaskPreparationsInit {
 const waitsForPreparation = (record: TaskRecord): boolean =>
   needsPreparation(record) && record.demand.noWait !== true && record.attempts <= (record.declined ?? 0)
 
+const awaitsSource = ({ status }: Pick<Preparation, 'status'>): boolean =>
+  status.state === 'fetching' && status.progress?.waits !== undefined
+
 const listChosenPeers = (choice: PlacementChoice): readonly PeerId[] =>
   choice.surface === 'none' ? [] : (choice.group ?? [choice]).map(({ peer }) => peer)
 
 /** The workers that are about to use what they have prepared. */
 export const listFillingWorkers = (record: TaskRecord): readonly PeerId[] =>
-  needsPreparation(record) && record.reason !== 'copy_in_use' && record.reason !== 'database_in_use'
-    ? listOfferTargets(record)
-    : []
+  needsPreparation(record) && !isStepWait(record.reason) ? listOfferTargets(record) : []
 
 export class TaskPreparations {
   private readonly init: TaskPreparationsInit
@@ -95,6 +97,8 @@ export class TaskPreparations {
       own.find(({ status }) => status.state === 'setting_up'),
     ]
     if (failed) return { type: 'must-wait', reason: 'preparation_failed', detail: this.describeOne(failed) }
+    if (own.length > 0 && own.every(awaitsSource))
+      return { type: 'must-wait', reason: 'dataset_away', detail: 'the source of a data set is out of reach' }
     if (setup) return { type: 'must-wait', reason: 'setting_up', detail: this.describeOne(setup) }
     return (
       unready && {
@@ -125,8 +129,10 @@ export class TaskPreparations {
     if (record === undefined || all.length === 0) return {}
     const spreads = this.spreads(record)
     return {
-      preparedOn: all.flatMap(({ peer, status }) => (status.failure ? [] : peer)),
-      lateOn: all.flatMap(({ peer, status, isSlow }) => (status.failure || (isSlow && spreads) ? peer : [])),
+      preparedOn: all.flatMap(({ peer, status }) => (status.failure || awaitsSource({ status }) ? [] : peer)),
+      lateOn: all.flatMap(({ peer, status, isSlow }) =>
+        status.failure || awaitsSource({ status }) || (isSlow && spreads) ? peer : [],
+      ),
     }
   }
 
@@ -182,7 +188,9 @@ export class TaskPreparations {
       promised.push(...lines.map(({ peer }) => ({ record, peer })).filter((one) => this.find(one)?.wasChosen))
       if (choice.surface !== 'none' && this.init.countSuccessors(task.id) === 0) continue
       // One upload at a time, because they share this machine's link.
-      const isUploading = this.listOf(record).some(({ status }) => status.state === 'fetching')
+      const isUploading = this.listOf(record).some(
+        (one) => one.status.state === 'fetching' && !awaitsSource(one),
+      )
       likely.push(
         ...wish(record, chooseLikelyWorkers(lines, begun).slice(0, begun.length + Number(!isUploading))),
       )
@@ -246,7 +254,8 @@ export class TaskPreparations {
       const isShown = one === this.listOf(one.record).find(({ status }) => status.progress)
       if (isShown || one.status.state === 'over')
         find(one.id)?.showPreparation(rpc.nameOf(one.peer) as NodeId, one.status.progress)
-      if (one.status.state !== before.state) changed()
+      if (one.status.state !== before.state || awaitsSource(one) !== awaitsSource({ status: before }))
+        changed()
     }
     stopTimer()
     one.isSlow = false
@@ -257,6 +266,7 @@ export class TaskPreparations {
     if (failure) return `${node} could not prepare it: ${failure.error}`
     if (state !== 'fetching')
       return state === 'over' ? `${node} is ready for it` : `${node} is running its setup`
+    if (progress?.waits) return `${node} waits for the source of a data set`
     if (progress?.pull) return `${node} is fetching ${progress.pull.image}`
     return progress
       ? `${node} is fetching its files, and has ${formatSize(progress.bytes)} of ${formatSize(progress.bytesTotal)}`

@@ -70,6 +70,7 @@ export function buildTaskView(record: TaskRecord): TaskView {
     advice: array?.advice ?? outcome?.advice,
     ...(usage && { usage }),
     ...(outcome?.gpus && { gpus: outcome.gpus }),
+    ...(outcome?.datasets && { datasets: outcome.datasets }),
     ...describeRestarts(record),
     ...(mayBeRunning(record) ? { mayBeRunning: true } : {}),
     ...(record.folder && { folder: folderView(record.folder, record) }),

@@ -118,6 +118,8 @@ const files = z.strictObject({
     unchanged: positive,
     oneByte: positive,
     copyAgain: positive,
+    dataset: positive,
+    datasetAgain: positive,
   }),
   peer: z.null(),
   ratio: z.null(),

@@ -353,6 +353,7 @@ export class FakeControl implements NodeControl {
   findMaker: NodeControl['findMaker'] = () => notKnown('findMaker')
   variables: NodeControl['variables'] = () => notKnown('variables')
   compareRuns: NodeControl['compareRuns'] = () => notKnown('compareRuns')
+  awaitedDatasets: NodeControl['awaitedDatasets'] = () => ({ names: [], isFetching: false })
   repeatRun: NodeControl['repeatRun'] = () => notKnown('repeatRun')
   receipt: NodeControl['receipt'] = () => notKnown('receipt')
 

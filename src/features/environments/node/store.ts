@@ -26,7 +26,7 @@ import { promisify } from 'node:util'
 import { z } from 'zod'
 import { LIMITS, tryOrUndefined } from '../../../base/index.ts'
 import { type Scheduler, untilAborted } from '../../../node/index.ts'
-import { bootId, makeFolderSync, replaceFileSync } from '../../../os/index.ts'
+import { bootId, deleteTree, makeFolderSync, replaceFileSync } from '../../../os/index.ts'
 import type { TaskCache } from '../../files/index.ts'
 
 const recordSchema = z.object({
@@ -260,7 +260,3 @@ export class EnvironmentStore implements TaskCache {
     )
   }
 }
-
-/** `rm` follows no link, also if another process swaps one in meanwhile. A package may have made its folders read-only. */
-const deleteTree = (path: string): Promise<unknown> =>
-  run('sh', ['-c', 'rm -rf "$0" || { chmod -R u+rwx "$0"; rm -rf "$0"; }', path]).catch(() => undefined)

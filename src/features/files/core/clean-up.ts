@@ -10,6 +10,8 @@ export interface CachedFolderCopy {
   readonly usedUnixMs: number
   /** A command is running in the copy. */
   readonly isTaken: boolean
+  /** It may exceed the share of the disk that copies and results have. */
+  readonly isDataset?: boolean | undefined
 }
 
 interface KeptResults {
@@ -35,13 +37,16 @@ export function chooseDeletions(
   copiesMin = 0,
 ): { readonly copies: readonly string[]; readonly results: readonly string[] } {
   const due = results.filter(({ leftMs }) => leftMs <= 0)
-  let excess = excessBytes({ copies, results, disk }) - sizeOf(due)
+  let [aboveShare = 0, belowReserve = 0] = measureExcess({ copies, results, disk }).map(
+    (bytes) => bytes - sizeOf(due),
+  )
   const chosen: string[] = []
   const idle = copies.filter(({ isTaken }) => !isTaken).sort((a, b) => a.usedUnixMs - b.usedUnixMs)
-  for (const { id, bytes } of idle) {
-    if (excess <= 0 && chosen.length >= copiesMin) break
+  for (const { id, bytes, isDataset } of idle) {
+    if (belowReserve <= 0 && (aboveShare <= 0 || isDataset) && chosen.length >= copiesMin) continue
     chosen.push(id)
-    excess -= bytes
+    belowReserve -= bytes
+    if (!isDataset) aboveShare -= bytes
   }
   return { copies: chosen, results: due.map(({ id }) => id) }
 }
@@ -50,7 +55,7 @@ export function chooseDeletions(
 export function freeBytesForTaskFiles({ copies, results, disk }: Kept): number {
   const taken = copies.filter(({ isTaken }) => isTaken)
   const freeBytes = disk.freeBytes + sizeOf(copies) - sizeOf(taken)
-  return Math.max(0, -excessBytes({ copies: taken, results, disk: { ...disk, freeBytes } }))
+  return Math.max(0, -Math.max(...measureExcess({ copies: taken, results, disk: { ...disk, freeBytes } })))
 }
 
 /** How many bytes a download may write: the free space minus a reserve, but at least half of the free space. */
@@ -59,11 +64,14 @@ export function freeBytesForDownload({ totalBytes, freeBytes }: Disk): number {
   return Math.max(freeBytes - reserve, freeBytes / 2)
 }
 
-function excessBytes({ copies, results, disk }: Kept): number {
+function measureExcess({ copies, results, disk }: Kept): [aboveShare: number, belowReserve: number] {
   const { totalBytes, freeBytes } = disk
-  const aboveShare = sizeOf(copies) + sizeOf(results) - totalBytes * LIMITS.keptFilesDiskShare
+  const aboveShare =
+    sizeOf(copies.filter(({ isDataset }) => !isDataset)) +
+    sizeOf(results) -
+    totalBytes * LIMITS.keptFilesDiskShare
   const belowReserve = totalBytes * LIMITS.keptFilesDiskReserve - freeBytes
-  return Math.max(aboveShare, belowReserve)
+  return [aboveShare, belowReserve]
 }
 
 const sizeOf = (kept: readonly { readonly bytes: number }[]): number =>

@@ -36,6 +36,7 @@ export {
   newCopyState,
   nextCopyState,
 } from './copy-state.ts'
+export { DATASETS_FOLDER, isDatasetTarget } from './dataset-links.ts'
 export type { Entry, FileEntry, FileStamps } from './entry.ts'
 export {
   ancestorFoldersOf,

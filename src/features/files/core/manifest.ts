@@ -93,7 +93,7 @@ interface ManifestColumns {
 export function readManifestColumns(bytes: Uint8Array): ManifestColumns {
   const none = new Uint8Array()
   const { kinds, texts, numbers, modes = none, linkTimes = none } = decode(columnsSchema, bytes, 'manifest')
-  if (kinds.length > LIMITS.folderEntriesMax) throw malformed(`${kinds.length} entries are too many`)
+  if (kinds.length > LIMITS.datasetEntriesMax) throw malformed(`${kinds.length} entries are too many`)
   if ([numbers, linkTimes].some(({ length }) => length % Float64Array.BYTES_PER_ELEMENT !== 0))
     throw malformed('half a number')
   if (modes.length % Uint16Array.BYTES_PER_ELEMENT !== 0) throw malformed('half a mode')

@@ -40,13 +40,13 @@ import { FILES_CALLS, type ResultsRequest } from '../spec.ts'
 import { CheckpointFetcher } from './checkpoint-fetcher.ts'
 import { CopyCoordinator } from './copy-coordinator.ts'
 import { CopyJobs } from './copy-jobs.ts'
-import { COPY_PATH_RESOLVER } from './copy-paths.ts'
+import { COPY_PATH_RESOLVER, type CopyPathResolver } from './copy-paths.ts'
 import { type FolderTask, warnAboutMissingResults } from './earlier-task-warnings.ts'
 import { FileTunnels } from './file-tunnels.ts'
 import { KeeperFiles } from './keeper-files.ts'
 import { KeptFilesManager } from './kept-files-manager.ts'
 import { LastCheckpoints } from './last-checkpoints.ts'
-import { DELETE_SERVER_DATA, FILES_STREAM } from './messages.ts'
+import { DELETE_SERVER_DATA, FILES_STREAM, type PathRequest } from './messages.ts'
 import { handleSnapshotRequest } from './pool-snapshots.ts'
 import { resultsIdOf } from './results-id.ts'
 import { serveFiles } from './served-files.ts'
@@ -59,7 +59,7 @@ import {
   type TaskFilesLocation,
   type TaskPathResolver,
 } from './task-paths.ts'
-import { isTransientTransferError, resolveTransferSource } from './tree-requests.ts'
+import { isTransientTransferError, releaseFiles, resolveTransferSource } from './tree-requests.ts'
 import { WorkerFiles } from './worker-files.ts'
 
 /** Lets other features transfer single files. The calling feature is responsible for access control. */
@@ -72,11 +72,15 @@ export interface FileTransfers {
 
 export type WorkerCopies = Pick<WorkerFiles, 'describe' | 'claim'>
 
-type FilesService = {
+export type FilesService = {
   readonly keeperFiles: KeeperFiles
   readonly transfers: FileTransfers
   readonly workerCopies: WorkerCopies
-  readonly kept: Pick<KeptFilesManager, 'caches' | 'cleanUp'>
+  readonly kept: Pick<KeptFilesManager, 'caches' | 'cleanUp' | 'ask'>
+  readonly paths: Pick<ServedPaths, 'serve'> &
+    Pick<CopyPathResolver, 'findSource'> & {
+      readonly release: (peer: PeerId, request: PathRequest) => void
+    }
 }
 
 export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesService> {
@@ -221,6 +225,11 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
     service: {
       keeperFiles,
       kept,
+      paths: {
+        serve: (...asked) => paths.serve(...asked),
+        findSource: COPY_PATH_RESOLVER.findSource,
+        release: (...asked) => releaseFiles(parts, ...asked),
+      },
       workerCopies: taskFiles,
       transfers: {
         client,

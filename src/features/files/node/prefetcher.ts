@@ -2,8 +2,9 @@
 
 import { LIMITS, toCodedError } from '../../../base/index.ts'
 import { type Scheduler, sleep, untilAborted } from '../../../node/index.ts'
+import { KeyedSerialQueue } from '../../../os/index.ts'
 import { NO_FILE_PROGRESS, type OfferRecord } from '../../../task/index.ts'
-import { type FilesClient, type FilesOpRequest, KeyedSerialQueue } from '../process/index.ts'
+import type { FilesClient, FilesOpRequest } from '../process/index.ts'
 import {
   type FileTransferNetwork,
   isTransientTransferError,

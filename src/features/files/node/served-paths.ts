@@ -12,7 +12,7 @@ import {
   type StopTimer,
   type Transport,
 } from '../../../node/index.ts'
-import type { FilesClient } from '../process/index.ts'
+import type { FilesClient, FileTreeDescriptor } from '../process/index.ts'
 import type { CopyPathResolver } from './copy-paths.ts'
 import type { PathRequest, ServeAnswer } from './messages.ts'
 
@@ -22,6 +22,12 @@ interface ServedPathsInit extends AccessRuleContext {
   readonly scheduler: Scheduler
   readonly disk: Pick<CopyPathResolver, 'findSource'>
   readonly events: EventSink
+}
+
+/** Who may read a path, and as which tree. */
+interface PathAccess {
+  findError(isOpen: boolean): CodedError | undefined
+  describe(realPath: string): FileTreeDescriptor
 }
 
 interface Offer {
@@ -62,18 +68,25 @@ export class ServedPaths {
   }
 
   /** Checks the peer's access and starts serving the requested path. @throws CodedError `files.not_lent`, `files.barred`, `files.absent`, … */
-  async serve(from: PeerId, request: PathRequest): Promise<ServeAnswer> {
-    const refusal = this.refusal(from, request, false)
+  async serve(
+    from: PeerId,
+    request: PathRequest,
+    access: PathAccess = {
+      findError: (isOpen) => this.refusal(from, request, isOpen),
+      describe: (path) => ({ kind: 'path', path }),
+    },
+  ): Promise<ServeAnswer> {
+    const refusal = access.findError(false)
     if (refusal !== undefined) throw refusal
     const key = keyOf(from, request.copy)
     const isNew = !this.offers.has(key)
     this.withdraw(key)
     checkLimit('the number of simultaneous copies from one machine', this.offers.size + 1, LIMITS.copiesMax)
-    const stopChecks = this.init.scheduler.every(ACCESS_CHECK_MS, () => this.check(key, from, request))
+    const stopChecks = this.init.scheduler.every(ACCESS_CHECK_MS, () => this.check(key, from, access))
     const offer: Offer = { peer: from, stopChecks, id: undefined }
     this.offers.set(key, offer)
     try {
-      const answer = await this.open(request.path, offer)
+      const answer = await this.open(request.path, offer, access)
       if (isNew) this.record(from, answer.name)
       return answer
     } catch (thrown) {
@@ -82,10 +95,14 @@ export class ServedPaths {
     }
   }
 
-  private async open(typed: string, offer: Offer): Promise<ServeAnswer & { readonly name: string }> {
+  private async open(
+    typed: string,
+    offer: Offer,
+    access: PathAccess,
+  ): Promise<ServeAnswer & { readonly name: string }> {
     const { client, disk, nameOf, transport } = this.init
     const { path, name, isFolder } = await disk.findSource(typed, nameOf(transport.self))
-    const served = await client.serve({ kind: 'path', path })
+    const served = await client.serve(access.describe(path))
     offer.id = served.id
     // Reading a large folder takes a while, and the other node may have given up meanwhile.
     if (![...this.offers.values()].includes(offer)) {
@@ -95,8 +112,8 @@ export class ServedPaths {
     return { ...served, name, isFolder }
   }
 
-  private check(key: string, from: PeerId, request: PathRequest): void {
-    if (this.refusal(from, request, true) !== undefined) this.withdraw(key)
+  private check(key: string, from: PeerId, access: PathAccess): void {
+    if (access.findError(true) !== undefined) this.withdraw(key)
     else this.init.transport.want(from, KEEP_CONNECTED_MS)
   }
 

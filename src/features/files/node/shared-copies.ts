@@ -2,9 +2,9 @@
 
 import type { ExecutionId } from '../../../base/index.ts'
 import { executionIdOf, type Scheduler, sleep } from '../../../node/index.ts'
+import { KeyedSerialQueue } from '../../../os/index.ts'
 import { type OfferRecord, uploadedFolderOf } from '../../../task/index.ts'
 import type { FilesClient, SyncedWorkspace } from '../process/index.ts'
-import { KeyedSerialQueue } from '../process/index.ts'
 import { resultsIdOf } from './results-id.ts'
 import { hasSetupEnded } from './setup.ts'
 

@@ -172,6 +172,8 @@ export function setMachineNameForErrors(name: string): void {
   machine = name
 }
 
+export const readMachineName = (): string => machine
+
 /** Builds a `files.unreadable` error. @param cause a system error, or the reason as text. */
 export function toReadError(cause: unknown, path: string): CodedError {
   const reason = typeof cause === 'string' ? cause : describeFileError(cause)

@@ -8,6 +8,7 @@ export { staysInsideFolder } from './disk.ts'
 export { FilesClient } from './files-client.ts'
 export {
   type CopySummary,
+  type DatasetSummary,
   type FilesOpRequest,
   type FilesOpResult,
   type FileTreeDescriptor,
@@ -22,5 +23,4 @@ export {
   servedTreeAccessSchema,
   type TransferSource,
 } from './operations.ts'
-export { KeyedSerialQueue } from './serial-queue.ts'
 export { type GitState, helloForNewTree } from './transfer/wire.ts'

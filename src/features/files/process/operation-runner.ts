@@ -11,6 +11,8 @@ import { RecentResults } from './copies/recent-results.ts'
 import { hasFiles, sizeOnDisk, TaskFileStorage } from './copies/task-file-storage.ts'
 import { WorkerCopies } from './copies/worker-copies.ts'
 import { Workspaces } from './copies/workspaces.ts'
+import { DatasetCopies } from './datasets/dataset-copies.ts'
+import { buildDatasetTree, inspectDataset } from './datasets/source.ts'
 import { mapDiskError } from './disk.ts'
 import { downloadGatheredResults } from './migrations/gathered.ts'
 import { KeeperCopies } from './migrations/keeper-copies.ts'
@@ -70,6 +72,7 @@ export class FilesOperationRunner {
   private readonly downloads: Downloads
   private readonly kept: TaskFileStorage
   private readonly checkpoints: Checkpoints
+  private readonly datasets = new DatasetCopies()
   private readonly server = new TreeServer()
   private readonly relays = new HttpFileRelays()
   /** The trees being served, keyed by their `Tree` descriptor as JSON. */
@@ -142,6 +145,9 @@ export class FilesOperationRunner {
         request,
         TransferredTreeRecord.read(join(this.recordsOf(request.to), 'placed'))?.entries ?? [],
       ),
+    inspectDataset,
+    checkDataset: ({ version }) => this.datasets.check(version),
+    syncDataset: (request, running) => this.datasets.sync(request, running),
     relay: (request, running) => this.relays.relay(request, running),
     endRelay: ({ id }) => this.relays.end(id),
     syncCheckpoints: (request, running) => this.checkpoints.sync(request, running),
@@ -281,6 +287,8 @@ export class FilesOperationRunner {
         return nextPendingResultTree(this.store, tree.copy, tree.after)
       case 'gathered':
         return this.keeperCopies.gathered(tree.copy)
+      case 'dataset':
+        return buildDatasetTree(tree.path)
       case 'path':
         return tree.within === undefined
           ? buildTreeFromPath(tree.path)

@@ -42,6 +42,7 @@ const treeSchema = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('checkpoints'), task: z.string() }),
   /** The results in a keeper's copy that the owner of the folder does not have yet. */
   z.strictObject({ kind: z.literal('gathered'), copy: z.string() }),
+  z.strictObject({ kind: z.literal('dataset'), path: z.string(), reader: z.string() }),
   /** A file or folder for `populi cp`. Links may not lead outside `within`, if set. Each `reader` gets a separate access key. */
   z.strictObject({
     kind: z.literal('path'),
@@ -92,6 +93,7 @@ const leftOutSchema = z.strictObject({
   /** Set if the path holds large results of earlier commands: the workers that produced them and have a copy. */
   madeOn: z.array(z.string()).optional(),
   isNew: z.boolean().optional(),
+  isFolder: z.boolean().optional(),
 })
 
 const paths = z.array(z.string())
@@ -148,8 +150,21 @@ const size = { files: count, bytes: count }
 
 /** Folders that other features keep for tasks. They are listed and evicted like copies, but their owner deletes them. */
 const caches = z
-  .array(z.strictObject({ folder: z.string(), name: z.string(), usedUnixMs: count, isTaken: z.boolean() }))
+  .array(
+    z.strictObject({
+      folder: z.string(),
+      name: z.string(),
+      usedUnixMs: count,
+      isTaken: z.boolean(),
+      /** Saves measuring the folder. */
+      size: z.strictObject(size).optional(),
+      isDataset: z.boolean().optional(),
+    }),
+  )
   .optional()
+
+const datasetSummarySchema = z.strictObject({ state: z.string(), ...size })
+export type DatasetSummary = z.infer<typeof datasetSummarySchema>
 
 const keptSchema = z.strictObject({
   copies: z.array(
@@ -160,6 +175,7 @@ const keptSchema = z.strictObject({
       usedUnixMs: count,
       isTaken: z.boolean(),
       isOfServer: z.boolean().optional(),
+      isDataset: z.boolean().optional(),
       isCache: z.boolean().optional(),
     }),
   ),
@@ -545,6 +561,29 @@ export const FILES_PROCESS_OPERATIONS = {
   },
   /** Lists the stored folder copies and results. Each `id` is a directory name on disk. */
   kept: { request: z.strictObject({ clockSpans, caches }), result: keptSchema },
+  /** Refuses a folder that can be no data set. With `isWhole`, it also lists and describes it. */
+  inspectDataset: {
+    request: z.strictObject({ path: z.string(), isWhole: z.boolean() }),
+    result: datasetSummarySchema.extend({ hasOutsideLinks: z.boolean() }).nullable(),
+  },
+  checkDataset: { request: z.strictObject({ version: z.string() }), result: z.boolean() },
+  /** `isIntact` is the result of `checkDataset` for the `old` version. */
+  syncDataset: {
+    request: z.strictObject({
+      from: sourceSchema,
+      old: z.string().optional(),
+      isIntact: z.boolean(),
+      next: z.string(),
+    }),
+    /** The summary is absent if the old one still holds. */
+    result: z.strictObject({
+      outcome: z.enum(['same', 'new', 'no_room']),
+      summary: datasetSummarySchema.optional(),
+      lacksBytes: count.optional(),
+      /** The files of the old version that the new one does not share. */
+      outdatedBytes: count.optional(),
+    }),
+  },
   /** Deletes expired files, and evicts copies if space is short. */
   cleanUp: {
     request: z.strictObject({

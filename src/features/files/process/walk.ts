@@ -20,6 +20,7 @@ export function walk(
   omits: OmitPredicate = () => false,
   skip?: (path: string) => void,
   only?: (folder: string) => string[] | undefined,
+  entriesMax: number = LIMITS.folderEntriesMax,
 ): Entry[] {
   const entries: Entry[] = []
   const [beganMs, what] = [Date.now(), `the number of files in ${folder}`]
@@ -34,7 +35,7 @@ export function walk(
         skip?.(path)
         continue
       }
-      checkLimit(what, entries.push(entry), LIMITS.folderEntriesMax)
+      checkLimit(what, entries.push(entry), entriesMax)
       if (entry.kind === 'folder') enter(`${path}/`)
     }
   }

@@ -19,8 +19,8 @@ import {
 import type { TaskDetailView, TaskView } from '../../../node/control/index.ts'
 import type { Scheduler } from '../../../node/index.ts'
 import { sleep } from '../../../node/index.ts'
+import { KeyedSerialQueue } from '../../../os/index.ts'
 import type { KeeperFiles } from '../../files/index.ts'
-import { KeyedSerialQueue } from '../../files/process/index.ts'
 import {
   type HandOverRecord,
   hasNewResults,

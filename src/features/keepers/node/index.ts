@@ -25,11 +25,17 @@ export { KeeperHandOverSender } from './hand-over-sender.ts'
 export { Keeper } from './keeper.ts'
 export { OFFER_TASK_TO_KEEPER } from './messages.ts'
 
-export function create(host: Host): FeatureParts {
+type KeepersService = {
+  /** The tasks that were handed over, with the requests that were typed here. */
+  listHandOvers(): readonly Pick<HandOverRecord, 'taskId' | 'keeper' | 'request' | 'retryOf' | 'task'>[]
+}
+
+export function create(host: Host): FeatureParts<Record<never, never>, KeepersService> {
   // The services of other features exist only after `create`.
   let parts: ReturnType<typeof connect> | undefined
   return {
     handlers: {},
+    service: { listHandOvers: () => parts?.handOvers.all() ?? [] },
     onWorkStart: () => {
       parts = connect(host)
       parts.keeper.start()

@@ -1,6 +1,12 @@
 /** Compares and repeats tasks, from the requests that the files process has stored with their inputs. */
 
-import { CodedError, quoteForShell, type TaskId, toCodedError } from '../../../base/index.ts'
+import {
+  CodedError,
+  formatDatasetState,
+  quoteForShell,
+  type TaskId,
+  toCodedError,
+} from '../../../base/index.ts'
 import { formatDuration } from '../../../base/values/index.ts'
 import {
   CORE_CALLS,
@@ -158,6 +164,9 @@ export class PastRuns {
           .join(', ') || undefined,
       folder: (request ?? view).folder?.path,
       ...listGitFacts(view.folder?.git),
+      ...Object.fromEntries(
+        (view.datasets ?? []).map((one) => [`data set ${one.name}`, formatDatasetState(one)]),
+      ),
       machine: view.node,
       GPU: view.gpus?.join(', '),
     }

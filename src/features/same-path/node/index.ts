@@ -30,6 +30,7 @@ interface View {
   readonly others: readonly string[]
   /** A container or a guest's sandbox makes the mounts. */
   readonly isConfined: boolean
+  readonly readOnly?: readonly string[]
   readonly release: () => void
 }
 
@@ -43,11 +44,21 @@ const MOUNT_SETTINGS_POLL_MS = 10_000
 
 const describeBlocker = ({ cause, hint }: MountBlocker): string => `${cause}; ${hint}`
 
-export function create(host: Host): FeatureParts {
+type SamePathService = {
+  /** Mounts folders read-only for an attempt that has a copy, if this machine can. Call it before the command starts. */
+  protect(record: OfferRecord, folders: readonly string[]): Promise<boolean>
+}
+
+export function create(host: Host): FeatureParts<Record<never, never>, SamePathService> {
+  let wrapped: SamePathFiles | undefined
   const mounts = new CopyMounts(join(host.dataDir, 'files'))
   return {
     handlers: {},
-    wrapTaskFiles: (files) => new SamePathFiles(host, files, mounts).buildTaskFiles(),
+    service: { protect: async (...asked) => (await wrapped?.protect(...asked)) === true },
+    wrapTaskFiles: (files) => {
+      wrapped = new SamePathFiles(host, files, mounts)
+      return wrapped.buildTaskFiles()
+    },
     admit: (request) => requireMount(host, request),
     start: () => watchMounts(host, mounts),
     recordFields: () => (mounts.blocker ? { no_mount: describeBlocker(mounts.blocker) } : {}),
@@ -115,6 +126,23 @@ class SamePathFiles {
         this.prepare(record, this.databases.ends).catch(() => undefined)
       },
     }
+  }
+
+  async protect(record: OfferRecord, readOnly: readonly string[]): Promise<boolean> {
+    const [command, copy] = [record.work && commandOf(record.work), this.copies.describe(record)?.copy]
+    // `--no-same-path` leaves out the origin, and rules out every mount.
+    if (
+      command?.files?.origin === undefined ||
+      copy === undefined ||
+      (await this.checkMount(record, command))
+    )
+      return false
+    const unmounted = { copy, root: copy, others: [], isConfined: false, release: () => undefined }
+    this.views.set(executionIdOf(record), {
+      ...(this.views.get(executionIdOf(record)) ?? unmounted),
+      readOnly,
+    })
+    return true
   }
 
   private async bring(
@@ -221,7 +249,7 @@ class SamePathFiles {
 
   private inView(view: View | undefined, command: Command): Command {
     if (view === undefined) return command
-    const { copy, root, others, isConfined } = view
+    const { copy, root, others, isConfined, readOnly } = view
     const { cwd: asked = copy, argv } = command
     const cwd = `${asked}/`.startsWith(`${copy}/`) ? join(root, relative(copy, asked)) : asked
     const env = {
@@ -234,7 +262,7 @@ class SamePathFiles {
     if (isConfined) return { ...command, cwd, env }
     // Another copy may have been evicted since.
     const paths = others.filter((path) => !path.startsWith(this.host.dataDir) || existsSync(path))
-    const wrapper = this.mounts.wrap(copy, [root, ...paths], cwd)
+    const wrapper = this.mounts.wrap(copy, [root, ...paths], cwd, readOnly)
     return {
       ...command,
       argv: [...wrapper, ...argv],

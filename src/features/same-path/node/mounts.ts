@@ -116,7 +116,12 @@ export class CopyMounts {
   }
 
   /** The words before a command that sees `copy` at each of the `paths`. Call `findBlocker` first. */
-  wrap(copy: string, paths: readonly string[], cwd: string): [string, ...string[]] {
+  wrap(
+    copy: string,
+    paths: readonly string[],
+    cwd: string,
+    readOnly: readonly string[] = [],
+  ): [string, ...string[]] {
     const points = paths.map(splitAtExisting)
     // A folder that this account cannot write is rebuilt with more entries, and is read-only again afterwards.
     const rebuilt = [...new Set(points.flatMap(({ existing, missing }) => (missing ? existing : [])))].sort()
@@ -134,6 +139,7 @@ export class CopyMounts {
       ...(rebuilt.includes('/') ? [] : ['--dev-bind', '/', '/']),
       ...rebuilt.flatMap(rebuild),
       ...[...targets].flatMap((to) => ['--dev-bind', copy, to]),
+      ...readOnly.flatMap((folder) => ['--ro-bind', folder, folder]),
       ...rebuilt.flatMap((folder) => ['--remount-ro', folder]),
       ...listSshIncludes(PROJECT_TOOLS.sshConfig).flatMap((path) => this.mountOwnCopy(path)),
       ...['--chdir', cwd],

@@ -4,6 +4,7 @@ import { z } from 'zod'
 import {
   CLUSTER_LAUNCHER_FIELDS,
   type DownloadState,
+  datasetStatesSchema,
   downloadStateSchema,
   imageBuildSchema,
   LIMITS,
@@ -45,6 +46,8 @@ export const leftOutSchema = z.object({
   path: text,
   bytes: optional(count),
   because: z.enum(['machine', 'ignored', 'leads_out', 'special', 'name']),
+  /** It is a folder, or a link to one. */
+  isFolder: optional(z.boolean()),
   /** The ignore file that excludes the path. */
   by: optional(text),
   /** Set if the path is a large result of an earlier command: the machines that have it. Commands can use it only there. */
@@ -166,6 +169,8 @@ export const taskSchema = z.object({
   ),
   /** The models of the GPUs that the last attempt had. */
   gpus: optional(list(text)),
+  /** The data sets as the last attempt had them. */
+  datasets: optional(datasetStatesSchema),
   /** Set if the task has ended but some of its processes may still be running. `error` lists them, if they are known. */
   mayBeRunning: optional(z.literal(true)),
   /**

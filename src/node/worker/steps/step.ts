@@ -36,7 +36,7 @@ export interface StepOutput {
   /** Changes the command as it was submitted, before it is moved into its copy. */
   readonly adapt?: (command: Command) => Command
   /** Given to `resume` after a restart of the node. */
-  readonly saved?: Pick<ReattachState, 'copy' | 'environment'>
+  readonly saved?: Pick<ReattachState, 'copy' | 'environment' | 'datasets'>
 }
 
 /** Methods return no promise when there is nothing to wait for, and their promises settle soon after the signal. */

@@ -35,6 +35,7 @@ import {
   toCopiedMode,
   WAL_SUFFIX,
 } from '../../core/index.ts'
+import { isDatasetLink } from '../datasets/links.ts'
 import {
   makeLink,
   makeWritable,
@@ -224,7 +225,7 @@ class Scan {
 
   private recordIfWritten(path: string, because: PathLeftOnWorker['because']): void {
     if (isDisposableCacheName(nameOf(path)) || this.stays.at(-1)?.path === path) return
-    if (this.isWritten(path)) this.stays.push({ path, because })
+    if (this.isWritten(path) && !isDatasetLink(`${this.folder}/${path}`)) this.stays.push({ path, because })
   }
 
   /** Whether the command wrote at or below `root`. Checks a limited number of entries, breadth first. */

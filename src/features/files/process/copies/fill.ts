@@ -9,6 +9,7 @@ import {
   renameSync,
   rmSync,
   type Stats,
+  unlinkSync,
 } from 'node:fs'
 import {
   CodedError,
@@ -40,6 +41,7 @@ import {
   toCopiedMode,
   type WantedFile,
 } from '../../core/index.ts'
+import { isDatasetLink } from '../datasets/links.ts'
 import {
   readNonEmptyText,
   removeTree,
@@ -157,7 +159,7 @@ export async function syncFolderCopy(
       record: isPartial ? undefined : workspace.record,
       barrier: record.barrier,
       moveAway: copy.moveAway,
-      copiesModes: true,
+      modes: 'copied',
       findContent: filling.findContent,
       mtimeOf,
       ...(searches && { preload: (files) => filling.preload(files.filter((file) => !moveIn(file))) }),
@@ -219,6 +221,9 @@ class Copy {
     this.workspace = workspace
     this.keep = keep
     const before = readKeptPaths(workspace)
+    for (const path of before.keep)
+      if (staysInsideFolder(workspace.folder, parentOf(path)) && isDatasetLink(`${workspace.folder}/${path}`))
+        unlinkSync(`${workspace.folder}/${path}`)
     const earlier = [...before.keep, ...before.kept].filter((path) => this.at(path) !== undefined)
     this.roots = new Set([...keep, ...earlier])
     this.hasChangedRules = `${before.keep}` !== `${keep}`

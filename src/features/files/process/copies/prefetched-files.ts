@@ -8,6 +8,7 @@
 import { chmodSync, lstatSync, mkdirSync, renameSync, rmSync, utimesSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
+import { KeyedSerialQueue } from '../../../../os/index.ts'
 import {
   type FileEntry,
   type FileStamps,
@@ -26,7 +27,6 @@ import {
   statIfExists,
 } from '../disk.ts'
 import type { FilesOpRequest, FilesOpResult } from '../operations.ts'
-import { KeyedSerialQueue } from '../serial-queue.ts'
 import { hashedName } from '../transfer/blocks.ts'
 import { Greeting } from '../transfer/opening.ts'
 import { type FilesOperationContext, IncomingTreeTransfer } from '../transfer/transfer.ts'

@@ -149,7 +149,7 @@ export async function updateServerCopy(
     record: workspace.record,
     barrier: record.barrier,
     moveAway,
-    copiesModes: true,
+    modes: 'copied',
     findContent,
     mtimeOf: mtimesFor(workspace, changes),
     preload,

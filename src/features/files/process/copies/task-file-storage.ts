@@ -61,8 +61,15 @@ export class TaskFileStorage {
     }
     // A file that caches share counts for the one that is evicted last.
     const counted = new Set<number>()
-    for (const { folder, ...cache } of caches.toSorted((one, other) => other.usedUnixMs - one.usedUnixMs))
-      copies.push({ ...cache, id: folder, isCache: true, ...(await sizeOnDisk(folder, undefined, counted)) })
+    for (const { folder, size, ...cache } of caches.toSorted(
+      (one, other) => other.usedUnixMs - one.usedUnixMs,
+    ))
+      copies.push({
+        ...cache,
+        id: folder,
+        isCache: true,
+        ...(size ?? (await sizeOnDisk(folder, undefined, counted))),
+      })
     const results: StoredFilesListing['results'] = []
     const uncollected = this.workspaces
       .list()

@@ -1,7 +1,7 @@
 import { lstatSync, mkdirSync, renameSync, rmSync, utimesSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { CodedError, LIMITS, limitExceeded } from '../../../../base/index.ts'
-import { syncPath } from '../../../../os/index.ts'
+import { KeyedSerialQueue, syncPath } from '../../../../os/index.ts'
 import {
   type CopyDeletion,
   type CopyEvent,
@@ -19,7 +19,6 @@ import {
   statIfExists,
 } from '../disk.ts'
 import type { FilesOpRequest } from '../operations.ts'
-import { KeyedSerialQueue } from '../serial-queue.ts'
 import { readCopyState, writeCopyState } from './state-file.ts'
 
 /**

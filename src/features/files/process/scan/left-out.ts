@@ -1,4 +1,4 @@
-import { lstatSync, readdirSync } from 'node:fs'
+import { lstatSync, readdirSync, statSync } from 'node:fs'
 import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import type { ScanSummary } from '../operations.ts'
 
@@ -39,7 +39,14 @@ export class ExcludedPathCollector {
         const bytes = tryOrUndefined(() => measure(visited, statsMax))
         statsLeft -= Math.min(visited.length, statsMax)
         const isKnown = bytes !== undefined && part.length === (isTogether ? count : 1)
-        return { ...told, path: isTogether ? told.path : part.join(), ...(isKnown && { bytes }) }
+        const mayBeData = !isTogether && told.because !== 'machine'
+        const isFolder = mayBeData && tryOrUndefined(() => statSync(`${folder}/${part[0]}`).isDirectory())
+        return {
+          ...told,
+          path: isTogether ? told.path : part.join(),
+          ...(isKnown && { bytes }),
+          ...(isFolder && { isFolder }),
+        }
       })
     })
   }

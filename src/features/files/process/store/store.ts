@@ -12,7 +12,7 @@
 import { existsSync, mkdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
 import { basename, join, relative } from 'node:path'
 import { type ClockSpan, includesTask, LIMITS } from '../../../../base/index.ts'
-import { syncPathSync } from '../../../../os/index.ts'
+import { KeyedSerialQueue, syncPathSync } from '../../../../os/index.ts'
 import {
   decodeManifest,
   type Entry,
@@ -26,7 +26,6 @@ import { WriteBarrier } from '../barrier.ts'
 import { endsInZeros } from '../damage.ts'
 import { escapeIdAsFolderName, listFolderIfExists, readDiskSpace, statIfExists } from '../disk.ts'
 import { unpackSnapshot } from '../migrations/packs.ts'
-import { KeyedSerialQueue } from '../serial-queue.ts'
 import { hashedName } from '../transfer/blocks.ts'
 import { type StoredFileTree, TreeManifestStore } from '../tree-manifests.ts'
 import { fileEntry, sizeOf } from '../walk.ts'

@@ -27,10 +27,13 @@ const ZEROS = Buffer.alloc(64 * KiB)
 /** Chooses the modification time of a received file. @param hasChanged whether its content differs from the existing local file. */
 export type MtimeChooser = (file: WantedFile, hasChanged: boolean) => number
 
+/** The modes of received files, whatever the umask is: those of their source, or read-only for all. */
+export type ReceivedModes = 'copied' | 'read-only'
+
 interface ReceivedFileWriterInit {
   readonly folder: string
   readonly mtimeOf: MtimeChooser | undefined
-  readonly copiesModes: boolean
+  readonly modes: ReceivedModes | undefined
   /** Progress callback. Also counts bytes that needed no transfer, such as unchanged blocks. */
   readonly onBytes: (bytes: number) => void
 }
@@ -55,7 +58,7 @@ export class ReceivedFileWriter {
     content: Uint8Array | IncomingContent,
   ): Promise<Stats | undefined> {
     const { entry, present, basis } = wanted
-    const { mtimeOf, copiesModes } = this.init
+    const { mtimeOf, modes } = this.init
     this.hasChanged = !keepsOld || present?.size !== entry.size
     try {
       const isSmall = entry.size <= SMALL_BYTES && !keepsOld
@@ -70,8 +73,9 @@ export class ReceivedFileWriter {
       const mtimeMs = Math.min(mtimeOf?.(wanted, this.hasChanged) ?? entry.mtimeMs, nowMs)
       futimesSync(file, nowMs / 1000, mtimeMs / 1000)
       const stats = fstatSync(file)
-      if (!copiesModes || (stats.mode & 0o7777) === modeOf(entry)) return stats
-      fchmodSync(file, modeOf(entry))
+      const mode = modes === 'read-only' ? readOnlyModeOf(entry) : modeOf(entry)
+      if (modes === undefined || (stats.mode & 0o7777) === mode) return stats
+      fchmodSync(file, mode)
       return fstatSync(file)
     } catch (cause) {
       throw toWriteError(cause, entry.path)
@@ -117,7 +121,10 @@ export class ReceivedFileWriter {
     const location = `${this.init.folder}/${entry.path}`
     if (!keepsOld) {
       if (present !== undefined && basis === undefined) unlinkSync(location)
-      const mode = (entry.isExecutable ? 0o777 : 0o666) & (entry.isPrivate ? 0o700 : 0o777)
+      const mode =
+        this.init.modes === 'read-only'
+          ? readOnlyModeOf(entry)
+          : (entry.isExecutable ? 0o777 : 0o666) & (entry.isPrivate ? 0o700 : 0o777)
       this.file = openSync(location, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW, mode)
       return this.file
     }
@@ -137,6 +144,8 @@ export class ReceivedFileWriter {
     this.init.onBytes(bytes.length)
   }
 }
+
+const readOnlyModeOf = ({ isExecutable }: FileEntry): number => (isExecutable ? 0o555 : 0o444)
 
 /** The mode for a replacement file: the old file's read and write bits, plus execute for each reader if executable. Private files are owner-only. */
 export function chooseFileMode(

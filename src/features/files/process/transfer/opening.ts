@@ -31,12 +31,16 @@ export class Greeting {
 
   /**
    * @param old the record of the last transfer to the same destination.
-   * @param listed bytes that the next tree message will mostly repeat.
+   * @param listed bytes that the next tree message will mostly repeat, or `null` for the whole message.
    */
-  constructor(old?: TransferredTreeRecord, wishes: Greeting['wishes'] = {}, listed = old?.listed) {
+  constructor(
+    old?: TransferredTreeRecord,
+    wishes: Greeting['wishes'] = {},
+    listed: Uint8Array | null | undefined = old?.listed,
+  ) {
     this.old = old
     this.wishes = wishes
-    this.listed = wishes.changes ? undefined : listed
+    this.listed = wishes.changes || listed === null ? undefined : listed
   }
 
   encode(version = TRANSFER_PROTOCOL_VERSION): Uint8Array {

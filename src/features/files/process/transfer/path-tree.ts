@@ -27,7 +27,7 @@ export function buildTreeFromPath(path: string, deleted: readonly string[] = [])
     const followed: string[] = []
     const { entries, ...modes } = readPermissions(
       path,
-      markDoubted(listed(path, [path], (one) => skipped.push(one), followed)),
+      markDoubted(listWithLinkTargets(path, (one) => skipped.push(one), followed)),
     )
     const about = {
       ...modes,
@@ -77,13 +77,16 @@ export function confinedPathTree(within: string, path: string): ServedTree {
 }
 
 /** Lists a folder, replacing links that leave it with their targets. @param around the folders being listed, to detect link cycles. */
-function listed(
+export function listWithLinkTargets(
   folder: string,
-  around: readonly string[],
   skip: (path: string) => void,
-  followed: string[] = [],
+  followed: string[],
+  entriesMax?: number,
+  around: readonly string[] = [folder],
 ): Entry[] {
-  return walk(folder, undefined, skip).flatMap((entry) => {
+  const found = walk(folder, undefined, skip, undefined, entriesMax)
+  if (!found.some(({ kind }) => kind === 'link')) return found
+  return found.flatMap((entry) => {
     if (entry.kind !== 'link' || linkStaysInside(entry.path, entry.target)) return entry
     const location = `${folder}/${entry.path}`
     followed.push(entry.path)
@@ -95,7 +98,8 @@ function listed(
       skip(entry.path)
       return []
     }
-    const inside = listed(real, [...around, real], (path) => skip(`${entry.path}/${path}`))
+    const skipInside = (path: string): void => skip(`${entry.path}/${path}`)
+    const inside = listWithLinkTargets(real, skipInside, [], entriesMax, [...around, real])
     return [
       folderEntry(stats, entry.path),
       ...inside.map((one) => ({ ...one, path: `${entry.path}/${one.path}` })),

@@ -111,7 +111,7 @@ export async function applyChanges(
  * Prepares a folder for a tree's files: deletes extra entries, and creates the tree's folders and links.
  * @param moveAway renames or deletes a folder whose name is needed, but that still has machine-specific files.
  */
-function prepareFolder(
+export function prepareFolder(
   folder: string,
   { remove, folders, links }: FolderChanges,
   wanted: readonly Entry[],

@@ -31,7 +31,7 @@ import {
 /** Larger files are read in chunks, to detect runs of zeros and to let other transfers proceed. */
 const PIECE_BYTES = 256 * KiB
 const ZEROS = Buffer.alloc(PIECE_BYTES)
-const WANTED_BYTES_MAX = 8 * LIMITS.folderEntriesMax + KiB
+const WANTED_BYTES_MAX = 8 * LIMITS.datasetEntriesMax + KiB
 /** The longest gap between messages to the receiver, even when it has all blocks and no data needs sending. */
 const TELL_MS = 200
 

@@ -6,7 +6,7 @@ import { readDiskSpace } from '../disk.ts'
 import type { Progress, TransferSource } from '../operations.ts'
 import { comparableBlocks, createBlockChecksummer, sendBlockChecksums } from './blocks.ts'
 import { ByteReader } from './byte-reader.ts'
-import { type MtimeChooser, ReceivedFileWriter } from './file-writer.ts'
+import { type MtimeChooser, ReceivedFileWriter, type ReceivedModes } from './file-writer.ts'
 import { IncomingContent } from './incoming-content.ts'
 import { Greeting } from './opening.ts'
 import { type Channel, dialTransferSource } from './secure-channel.ts'
@@ -52,8 +52,7 @@ export interface ReceiveOptions {
   /** The record in which the `stat` values of each written file are stored. */
   readonly placed: TransferredTreeRecord
   readonly mtimeOf?: MtimeChooser | undefined
-  /** The files get the modes of their source, whatever the umask is. */
-  readonly copiesModes?: boolean
+  readonly modes?: ReceivedModes
   /** The target is a user's disk, on which a reserve of free space must remain. */
   readonly leavesReserve?: boolean | undefined
   /** Finds content that this machine has in memory. */
@@ -138,7 +137,7 @@ export class IncomingTreeTransfer {
   async receive(files: readonly WantedFile[], receiving: ReceiveOptions): Promise<ReceiveSummary> {
     const asBasis = new Set<WantedFile>()
     if (files.length === 0) return { bytes: 0, basisBytes: 0, asBasis }
-    const { folder, placed, mtimeOf, copiesModes = false } = receiving
+    const { folder, placed, mtimeOf, modes } = receiving
     const attached = new Map(this.message.attached)
     const comparable = new Set(files.filter((file) => comparableBlocks(file) > 0 && isUsable(folder, file)))
     this.progress.filesTotal = files.length
@@ -150,7 +149,7 @@ export class IncomingTreeTransfer {
     const placer = new ReceivedFileWriter({
       folder,
       mtimeOf,
-      copiesModes,
+      modes,
       onBytes: (bytes) => this.count(0, bytes),
     })
     const place = async (file: WantedFile, content: Uint8Array | IncomingContent): Promise<void> => {

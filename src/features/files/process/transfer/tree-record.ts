@@ -91,6 +91,11 @@ export class TransferredTreeRecord {
     return encode({ hash, manifest, local, settled, ...(times && { times }) })
   }
 
+  /** Whether the `stat` values of every source will show its next change. */
+  isSettled(): boolean {
+    return !this.settled.includes(0)
+  }
+
   unset(index: number): void {
     this.set(index, NO_STAMPS, false)
   }

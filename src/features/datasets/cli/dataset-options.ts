@@ -1,0 +1,65 @@
+/** Turns the values of `--dataset` into sources, and names in the task's folder. */
+
+import { realpathSync } from 'node:fs'
+import { basename, join, posix, relative, resolve } from 'node:path'
+import { invalidInput, tryOrUndefined } from '../../../base/index.ts'
+import { absolutePath, type CliIo, type FolderOptions } from '../../../cli/index.ts'
+import type { RunRequest } from '../../../node/control/index.ts'
+import { areOverlapping, isAtOrBelow } from '../../files/index.ts'
+import { type Dataset, withDatasets } from '../core/dataset.ts'
+
+/** @throws CodedError `input.invalid` */
+export function addDatasets(
+  io: Pick<CliIo, 'cwd' | 'env'>,
+  flags: FolderOptions,
+  request: RunRequest,
+): RunRequest {
+  const { folder } = request
+  const { dataset: typed = [], projectFolder } = flags
+  if (folder === undefined) return request
+  const home = io.env['HOME'] ?? '~'
+  const all = [
+    ...(projectFolder?.datasets ?? []).map((text) => parse(text, folder.path, folder.path, home)),
+    ...typed.map((text) => parse(text, absolutePath(io, '.'), folder.path, home)),
+  ]
+  // As with other options, the command line wins.
+  const datasets = [...new Map(all.map((one) => [one.name, one])).values()]
+  if (datasets.length === 0) return request
+  const live = [request.demand?.resources?.extra?.['live'] ?? []].flat().map(String)
+  const others = [...folder.also, ...(folder.alsoIfThere ?? []), ...live, folder.checkpoint ?? []].flat()
+  for (const one of datasets) {
+    const { name } = one
+    if (isAtOrBelow(folder.inside ?? '', name))
+      throw invalidInput('--dataset', name, 'a folder that the command does not start in')
+    const clash =
+      others.find((path) => isAtOrBelow(path, name)) ??
+      datasets.find((other) => other !== one && areOverlapping(other.name, name))?.name
+    if (clash !== undefined)
+      throw invalidInput(
+        '--dataset',
+        name,
+        `a folder that no other option names a part of; leave out ${clash}, also in populi.project.toml`,
+      )
+  }
+  const keep = [...new Set([...(folder.keep ?? []), ...datasets.map(({ name }) => name)])]
+  return withDatasets({ ...request, folder: { ...folder, keep } }, datasets)
+}
+
+/** A folder of the project keeps its path there. Any other is in the folder `base`, under its last name. */
+function parse(text: string, base: string, root: string, home: string): Dataset {
+  const [, source = '', rest = text] = /^([^/:]+):(.*)$/s.exec(text) ?? []
+  const here = resolve(base, text.replace(/^~(?=\/|$)/, home))
+  const real = tryOrUndefined(() => realpathSync(here)) ?? here
+  const path = source ? posix.normalize(rest.replace(/^~(\/|$)/, '')).replace(/(?<=.)\/$/, '') : real
+  const last = basename(source ? path : here)
+  const name = relative(root, !source && here.startsWith(`${root}/`) ? here : join(base, last))
+  if (text === '' || ['', '.', '..'].includes(last) || name.includes(':'))
+    throw invalidInput(
+      '--dataset',
+      text,
+      'a folder with a name that has no colon, such as data or nas:photos',
+    )
+  if (!source && `${root}/`.startsWith(`${real}/`))
+    throw invalidInput('--dataset', text, 'a folder that does not contain the project')
+  return { source, path, name }
+}

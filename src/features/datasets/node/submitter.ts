@@ -1,0 +1,138 @@
+/** On the machine where a task is typed or kept: checks its data sets, and vouches for its workers. */
+
+import {
+  CodedError,
+  featureNameForOption,
+  type PeerId,
+  type Reason,
+  type TaskId,
+  taskId,
+  toCodedError,
+} from '../../../base/index.ts'
+import { CORE_CALLS, type RunRequest } from '../../../node/control/index.ts'
+import { createNoSuchNodeError, type Host, readPreparationId } from '../../../node/index.ts'
+import { ADMIN } from '../../../node/roles/index.ts'
+import { isTransientReason } from '../../../placement/index.ts'
+import { isFinal } from '../../../task/index.ts'
+import { keepersFeature } from '../../keepers/index.ts'
+import { type Dataset, listDatasets, withDatasets } from '../core/dataset.ts'
+import type { AwaitedDatasets } from '../spec.ts'
+import { CONFIRM_DATASET, DESCRIBE_COPY, FIND_CHECKED_TASK, INSPECT_DATASET } from './messages.ts'
+import { ANSWER_MS_MAX, type DatasetSource } from './source.ts'
+
+export class DatasetSubmitter {
+  private readonly host: Host
+  private readonly source: DatasetSource
+  /** `submit` asks about its task again and again, and a listing takes seconds. */
+  private listed:
+    | { readonly task: TaskId; readonly states: Promise<readonly (string | undefined)[]> }
+    | undefined
+
+  constructor(host: Host, source: DatasetSource) {
+    this.host = host
+    this.source = source
+    const { rpc, submitter, queue } = host.node
+    rpc.handle(CONFIRM_DATASET, ({ path, task, worker }, from) => {
+      const record = submitter.get(taskId(task))?.task.record
+      const isWorker =
+        record?.attempt?.peer === worker || queue.preparations.isAskedOf(worker as PeerId, task)
+      const isNamed = (one: Dataset): boolean =>
+        one.path === path && host.registry.peerOf(one.source) === from
+      if (record && !isFinal(record.state) && isWorker && listDatasets(record.demand.resources).some(isNamed))
+        return {}
+      throw new CodedError('dataset.not_named', { node: rpc.nameOf(worker as PeerId), path })
+    })
+    rpc.handle(FIND_CHECKED_TASK, ({ task }, from) => {
+      const record = submitter.get(taskId(task))?.task.record
+      return { task: record?.attempt?.peer === from ? readPreparationId(record) : task }
+    })
+  }
+
+  /** Names the sources, and asks those that are on. @throws CodedError `dataset.*`, `files.*`, `role.not_allowed`, `task.no_such_node` */
+  async prepare(request: RunRequest): Promise<RunRequest> {
+    const datasets = listDatasets(request.demand?.resources)
+    return datasets.length === 0
+      ? request
+      : withDatasets(request, await Promise.all(datasets.map((one) => this.check(one))))
+  }
+
+  private async check(dataset: Dataset): Promise<Dataset> {
+    const { core, identity, registry, node } = this.host
+    const source = core.existing(dataset.source || identity.nodeId)
+    const peer = registry.peerOf(source)
+    if (peer === undefined) throw createNoSuchNodeError(source, registry.names())
+    if (peer === identity.peerId) await this.source.require(dataset.path)
+    else {
+      const refusal = node.rights.refusalHere(ADMIN)
+      if (refusal !== undefined) throw refusal
+      if (node.features.lacks(peer, featureNameForOption('datasets')))
+        throw new CodedError('dataset.old_source', { source })
+      if (node.membership.isThere(peer))
+        await node.rpc
+          .request(peer, INSPECT_DATASET, { path: dataset.path }, ANSWER_MS_MAX)
+          .catch((thrown: unknown) => {
+            const { code } = toCodedError(thrown)
+            if (!code.startsWith('net.') && code !== 'operation.timeout') throw thrown
+          })
+    }
+    return { ...dataset, source }
+  }
+
+  /**
+   * A task with GPUs goes to a worker that has its data sets, so one is enough. But none may have an older state, which would serve
+   * while this machine sleeps.
+   */
+  async listAwaited(task: TaskId): Promise<AwaitedDatasets> {
+    const { identity, node } = this.host
+    const request = this.findHandedRequest(task)
+    const own = listDatasets(request?.demand?.resources).filter(({ source }) => source === identity.nodeId)
+    if (request === undefined || own.length === 0) return { names: [], isFetching: false }
+    const readState = ({ path }: Dataset) =>
+      this.source.describe(path).then(
+        ({ state }) => state,
+        () => undefined,
+      )
+    if (this.listed?.task !== task) this.listed = { task, states: Promise.all(own.map(readState)) }
+    const [states, workers] = await Promise.all([this.listed.states, this.listWorkers(task, request)])
+    const ask = (peer: PeerId, { path }: Dataset) =>
+      node.rpc.request(peer, DESCRIBE_COPY, { path }, ANSWER_MS_MAX).catch(() => undefined)
+    const copies = await Promise.all(workers.map((peer) => Promise.all(own.map((one) => ask(peer, one)))))
+    const ready = copies.filter((all) =>
+      all.every((copy, at) => copy?.state !== undefined && copy.state === states[at]),
+    )
+    const isOutdated = copies.some(
+      (all) => !ready.includes(all) && all.every((copy) => copy?.state !== undefined),
+    )
+    const needed = request.demand?.resources?.gpus ? (request.machines ?? 1) : Math.max(1, workers.length)
+    return {
+      names: ready.length >= needed && !isOutdated ? [] : own.map(({ name }) => name),
+      isFetching: copies.flat().some((copy) => copy?.isFetching),
+    }
+  }
+
+  private findHandedRequest(task: TaskId | undefined): RunRequest | undefined {
+    const entry = this.host
+      .use(keepersFeature)
+      ?.listHandOvers()
+      .find((one) => one.taskId === task)
+    return entry && (entry.request ?? this.findHandedRequest(entry.retryOf))
+  }
+
+  /** The other machines that are on, and that the task may get. */
+  private async listWorkers(task: TaskId, request: RunRequest): Promise<PeerId[]> {
+    const { control, registry, identity, node } = this.host
+    const core = control.as('node', CORE_CALLS)
+    const placed = (await core.task(task).catch(() => undefined))?.node
+    const fit =
+      placed && !request.array
+        ? [placed]
+        : (await core.plan({ ...request, folder: undefined })).nodes.flatMap((one) =>
+            one.eligible || one.reasons.every((reason) => isTransientReason(reason as Reason))
+              ? one.node
+              : [],
+          )
+    return fit
+      .flatMap((name) => registry.peerOf(name) ?? [])
+      .filter((peer) => peer !== identity.peerId && node.membership.isThere(peer))
+  }
+}

@@ -1,0 +1,75 @@
+/** Lists a data set on the machine that is its source. */
+
+import { createHash } from 'node:crypto'
+import { readdirSync, realpathSync, statSync } from 'node:fs'
+import { CodedError, checkLimit, formatFirstFew, LIMITS } from '../../../../base/index.ts'
+import { type Entry, markDoubted, nameOf } from '../../core/index.ts'
+import { readMachineName, statIfExists, wrapReadErrors } from '../disk.ts'
+import type { DatasetSummary, FilesOpRequest, FilesOpResult } from '../operations.ts'
+import { listWithLinkTargets } from '../transfer/path-tree.ts'
+import { ServedTree } from '../transfer/served-tree.ts'
+import { sizeOf } from '../walk.ts'
+
+const STATE_CHARS = 12
+const HASHED_AT_ONCE = 4096
+
+export const buildDatasetTree = (folder: string): ServedTree =>
+  new ServedTree({ folder, entries: markDoubted(list(folder)), isFollowed: true, tolerates: 'growth' })
+
+export function inspectDataset({
+  path,
+  isWhole,
+}: FilesOpRequest<'inspectDataset'>): FilesOpResult<'inspectDataset'> {
+  const followed: string[] = []
+  if (isWhole) return { ...summarizeDataset(list(path, followed)), hasOutsideLinks: followed.length > 0 }
+  requireData(path)
+  return null
+}
+
+/** `state` has only what all copies share, so that it is the same on every machine. */
+export function summarizeDataset(entries: readonly Entry[]): DatasetSummary {
+  const hash = createHash('sha256')
+  const describe = (one: Entry): string =>
+    `${one.path}\0${one.kind === 'file' ? `${one.size} ${Math.floor(one.mtimeMs)}` : one.kind === 'link' ? one.target : ''}\0`
+  for (let at = 0; at < entries.length; at += HASHED_AT_ONCE)
+    hash.update(
+      entries
+        .slice(at, at + HASHED_AT_ONCE)
+        .map(describe)
+        .join(''),
+    )
+  return { state: hash.digest('hex').slice(0, STATE_CHARS), ...sizeOf(entries) }
+}
+
+/** @throws CodedError `dataset.empty`, `dataset.incomplete`, `files.unreadable`, `limit.exceeded` */
+function list(folder: string, followed: string[] = []): Entry[] {
+  requireData(folder)
+  const skipped: string[] = []
+  const entries = listWithLinkTargets(folder, (one) => skipped.push(one), followed, LIMITS.datasetEntriesMax)
+  checkLimit(`the number of files in ${folder}`, entries.length, LIMITS.datasetEntriesMax)
+  // Sockets and pipes have no content. A name that is no UTF-8 is listed with U+FFFD, and not found again.
+  const lost = skipped.filter(
+    (path) => statIfExists(`${folder}/${path}`)?.isSymbolicLink() ?? nameOf(path).includes('\uFFFD'),
+  )
+  if (lost.length === 0) return entries
+  throw new CodedError('dataset.incomplete', {
+    node: readMachineName(),
+    path: folder,
+    paths: formatFirstFew(lost),
+  })
+}
+
+/** An empty mount point often has folders, or a hidden file such as `.gitkeep`. */
+function requireData(root: string): void {
+  const top = wrapReadErrors(root, () => statIfExists(root, statSync))
+  if (!top?.isDirectory())
+    throw new CodedError(top ? 'dataset.no_folder' : 'files.absent', { node: readMachineName(), path: root })
+  const folders = new Set([root])
+  for (const folder of folders)
+    for (const name of wrapReadErrors(folder, () => readdirSync(folder))) {
+      const stats = name.startsWith('.') ? undefined : statIfExists(`${folder}/${name}`, statSync)
+      if (stats?.isFile()) return
+      if (stats?.isDirectory()) folders.add(realpathSync(`${folder}/${name}`))
+    }
+  throw new CodedError('dataset.empty', { node: readMachineName(), path: root })
+}
