@@ -2,6 +2,7 @@
 # Installs PyTorch for the tests with real trainings, into node_modules/.cache/torch. Needs micromamba.
 # The build is that of conda-forge, because the Linux wheel on PyPI brings several gigabytes of CUDA libraries.
 # With --examples, it adds the packages of bootstrap/examples, so that their test does not install them in each run.
+# With --vision, it also makes node_modules/.cache/torchvision, because conda-forge has no torchvision for this PyTorch.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 prefix=$PWD/node_modules/.cache/torch
@@ -12,4 +13,8 @@ prefix=$PWD/node_modules/.cache/torch
 if [ "${1-}" = --examples ]; then
   "$prefix/bin/python" -m pip install --quiet --disable-pip-version-check --no-compile --root-user-action ignore \
     -r bootstrap/examples/transcribe/requirements.txt -r bootstrap/examples/jupyter/requirements.txt
+fi
+
+if [ "${1-}" = --vision ] && [ ! -x "${prefix}vision/bin/torchrun" ]; then
+  micromamba create --quiet --yes --prefix "${prefix}vision" --override-channels --channel conda-forge pytorch-cpu=2.10.0 torchvision=0.25.0 python=3.13
 fi
