@@ -1,5 +1,6 @@
 /** desk has its data on a small ext4 image. A copy of the image has what a power cut would leave. Mounting needs root. */
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
 import {
   existsSync,
   globSync,
@@ -18,14 +19,26 @@ import { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
 import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
 import { nightlyIf } from '../nightly.ts'
 import { untilConnected } from './support/conditions.ts'
+import { UserShell } from './support/user-shell.ts'
 
-async function start() {
+/** Blocks the process that opens a file until the disk is full, so that happens at a fixed point of the transfer. */
+const FILL_WHEN_OPENED = `
+import ctypes, os, subprocess, sys
+FAN_CLASS_CONTENT, FAN_MARK_ADD, FAN_OPEN_PERM, AT_FDCWD = 4, 1, ctypes.c_uint64(0x10000), -100
+libc = ctypes.CDLL(None)
+events = libc.fanotify_init(FAN_CLASS_CONTENT, os.O_RDONLY)
+print(libc.fanotify_mark(events, FAN_MARK_ADD, FAN_OPEN_PERM, AT_FDCWD, sys.argv[1].encode()), flush=True)
+os.read(events, 4096)
+subprocess.run(['cp', '--sparse=never', '/dev/zero', sys.argv[2]])
+`
+
+async function start(diskSize = '32M') {
   const folder = mkdtempSync(join(tmpdir(), 'populi-disk-'))
   const sh = (script: string): string =>
     execFileSync('sh', ['-ec', script], { cwd: folder, encoding: 'utf8' })
   const disk = join(folder, 'disk')
   sh(
-    'mkdir disk cut; truncate -s 32M image; mkfs.ext4 -q -m 0 -b 4096 image; mount -o loop,commit=600,noauto_da_alloc image disk; ln -s ../desk.log disk',
+    `mkdir disk cut; truncate -s ${diskSize} image; mkfs.ext4 -q -m 0 -b 4096 image; mount -o loop,commit=600,noauto_da_alloc image disk; ln -s ../desk.log disk`,
   )
   const [desk, nas] = [
     new DemoNode(disk, 'desk', { NODE_COMPILE_CACHE: join(folder, 'compile-cache') }),
@@ -48,6 +61,21 @@ async function start() {
   }
   const untilGo = `until [ -e ${folder}/go ]; do sleep 0.1; done`
   return { disk, desk, nas, sh, submit, readAfterCut, untilGo }
+}
+
+/** The disk has about 100 MB of free space. Each command records the checksum of what it has found. */
+async function startWithDatasets() {
+  const started = await start('128M')
+  const user = new UserShell(started.nas)
+  const make = (name: string, megabytes: number) =>
+    user.out(
+      `mkdir -p ../${name}; for n in $(seq ${megabytes}); do head -c 1M /dev/urandom >../${name}/$n; done; cat ../${name}/* | cksum`,
+    )
+  const task = (name: string) =>
+    `--on desk --dataset $(dirname $PWD)/${name} -- sh -c 'cat ${name}/* | cksum | tee -a $0/reads' $(dirname $PWD)`
+  const listCopies = async () =>
+    (await user.out('populi files --on desk')).match(/(?<=^data set \S+\/)\w+( \(.*?\))?(?= )/gm)
+  return { ...started, user, make, task, listCopies }
 }
 
 describe(
@@ -128,6 +156,50 @@ describe(
       sh('rm disk/filler')
       for (const node of [desk, nas]) await expect.poll(() => listFull(node)).toEqual([])
       await desk.cli(['wait', id])
+    })
+
+    test('a data set that cannot fit evicts nothing, and others replace an idle copy or their old version', async () => {
+      const { sh, user, make, task, listCopies } = await startWithDatasets()
+      const idle = await make('idle', 60)
+      expect(await user.out(`populi run ${task('idle')}`)).toBe(idle)
+
+      await make('huge', 130)
+      const readWrittenKb = () =>
+        Number(
+          sh('sync -f disk; cat /sys/fs/ext4/$(basename $(findmnt -no SOURCE disk))/session_write_kbytes'),
+        )
+      const before = readWrittenKb()
+      const refused = await user.type(`populi run ${task('huge')}`)
+      expect(refused).toMatchObject({
+        out: '',
+        err: expect.stringContaining('free space for the data set huge'),
+      })
+      expect(readWrittenKb() - before).toBeLessThan(10_000)
+      expect(await listCopies()).toEqual(['idle'])
+
+      for (const _ of ['first copy', 'update']) {
+        const sum = await make('photos', 60)
+        expect(await user.out(`populi run ${task('photos')}`)).toBe(sum)
+        expect(await listCopies()).toEqual(['photos'])
+      }
+    })
+
+    test('a disk that fills during the copy of a data set gives no command a part of it', async () => {
+      const { desk, disk, sh, user, make, task } = await startWithDatasets()
+      const sum = await make('photos', 60)
+      const filler = spawn('python3', ['-c', FILL_WHEN_OPENED, '../photos/9', join(disk, 'filler')], {
+        cwd: user.folder,
+      })
+      onTestFinished(() => void filler.kill())
+      const filled = once(filler, 'exit')
+      expect(`${await once(filler.stdout, 'data')}`.trim(), 'the result of fanotify_mark').toBe('0')
+      const id = await user.out(`populi submit ${task('photos')}`)
+      expect(await filled).toEqual([0, null])
+      expect(globSync(`${desk.dataDir}/files/datasets/*/tree/*`)).not.toEqual([])
+      // The second attempt begins on the full disk, and must not be refused.
+      await user.until(`populi task ${id}`, /(the disk is full.*){2}|failed/s)
+      sh('rm disk/filler')
+      expect(await user.out(`populi wait ${id} >&2; cat ../reads`)).toBe(sum)
     })
   },
 )

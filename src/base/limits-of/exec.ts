@@ -108,6 +108,8 @@ export const EXEC_LIMITS = {
   taskSameStopsMax: 3,
   /** Attempts that a full or unwritable disk keeps from starting, before they count as stops. Each has tried for ten seconds, so a task waits ten minutes. */
   taskDiskErrorsMax: 60,
+  /** How long to retry a disk that fails. Then the task gives up its GPUs, and the submitter hears of it. */
+  attemptDiskErrorMsMax: 10_000,
   /** The notice in the output of a task that tells why it starts again: one sentence. A longer notice is cut. */
   noticeCharsMax: 300,
   /** Changes in the history of one task: ten attempts with all their states and waits. Above the limit, the first and the newest changes are kept. */

@@ -22,7 +22,7 @@ import {
 } from '../../../node/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
 import { KeyedSerialQueue } from '../../../os/index.ts'
-import { NO_FILE_PROGRESS } from '../../../task/index.ts'
+import { isDiskError, NO_FILE_PROGRESS } from '../../../task/index.ts'
 import type { DatasetSummary, FilesService } from '../../files/index.ts'
 import type { Dataset } from '../core/dataset.ts'
 import { DESCRIBE_COPY, SERVE_DATASET } from './messages.ts'
@@ -35,6 +35,9 @@ const REPORT_MS = 250
 const TRIES_MAX = 5
 /** How often to try a source that changes while it is read. */
 const CHANGED_TRIES_MAX = 3
+
+/** `old`: the source was off. An error: the disk has failed during the transfer. */
+type Check = 'same' | 'old' | OwnDataset | CodedError
 
 interface FetchRequest extends Pick<StepInit, 'record' | 'signal' | 'report'> {
   readonly dataset: Dataset
@@ -60,8 +63,8 @@ export class DatasetFetcher {
   private readonly store: DatasetStore
   private readonly source: DatasetSource
   private readonly turns = new KeyedSerialQueue()
-  /** By data set and task. `old`: the source was off. */
-  private readonly checks = new Map<string, 'same' | 'old' | OwnDataset>()
+  /** By data set and task. */
+  private readonly checks = new Map<string, Check>()
 
   constructor(host: Host, files: () => FilesService, store: DatasetStore, source: DatasetSource) {
     this.host = host
@@ -85,6 +88,7 @@ export class DatasetFetcher {
     if (own) return own
     const beganAt = scheduler.now()
     let [failures, changes, mostBytes, toldAt] = [0, 0, 0, Number.NEGATIVE_INFINITY]
+    let diskFailedAt: number | undefined
     const hear: StepInit['report'] = (progress) => {
       if (progress.bytes > mostBytes) [failures, mostBytes] = [0, progress.bytes]
       if (scheduler.now() - toldAt < REPORT_MS) return
@@ -109,6 +113,12 @@ export class DatasetFetcher {
           throw new CodedError('dataset.source_away', { ...dataset, node: identity.nodeId })
       } catch (thrown) {
         const error = toCodedError(thrown)
+        const diskError = this.findDiskError(check, error)
+        if (diskError && !signal.aborted) {
+          diskFailedAt ??= scheduler.now()
+          if (scheduler.now() - diskFailedAt < LIMITS.attemptDiskErrorMsMax) continue
+          throw diskError
+        }
         const mayPass =
           this.files().transfers.isLostLink(error) ||
           (error.code === 'files.changed' && ++changes < CHANGED_TRIES_MAX)
@@ -117,6 +127,14 @@ export class DatasetFetcher {
       }
       network.want(peer, KEEP_CONNECTED_MS)
     }
+  }
+
+  /** A data set that did fit when its transfer began is not refused afterwards: its task waits for the disk like any other. */
+  private findDiskError(check: string, error: CodedError): CodedError | undefined {
+    if (isDiskError(error.code) && error.code !== 'files.unreadable')
+      return this.remember(`disk ${check}`, error)
+    const earlier = this.checks.get(`disk ${check}`)
+    return error.code === 'dataset.no_room' && earlier instanceof CodedError ? earlier : undefined
   }
 
   /** A copy that is here already must not show anybody what its source would refuse. */
@@ -137,7 +155,7 @@ export class DatasetFetcher {
   ): Promise<HeldDataset | undefined> {
     const own = await this.turns.run(key, async () => {
       const known = this.checks.get(`own ${check}`)
-      return typeof known === 'object'
+      return typeof known === 'object' && !(known instanceof CodedError)
         ? known
         : this.remember(`own ${check}`, await this.source.describe(dataset.path, signal))
     })
@@ -173,7 +191,7 @@ export class DatasetFetcher {
     return isIntact
   }
 
-  private remember<Result extends 'same' | 'old' | OwnDataset>(check: string, result: Result): Result {
+  private remember<Result extends Check>(check: string, result: Result): Result {
     this.checks.set(check, result)
     for (const oldest of [...this.checks.keys()].slice(0, -LIMITS.datasetChecksMax))
       this.checks.delete(oldest)

@@ -55,8 +55,6 @@ import {
 
 /** If an upload receives no data for this long, the lease is released. The received data is kept for the next attempt. */
 const SILENCE_MS_MAX = 600_000
-/** How long to retry a disk that fails. Then the task gives up its GPUs, and the submitter hears of it. */
-const DISK_ERROR_MS_MAX = 10_000
 const RETRY_MS = 2000
 /** How often to try an upload whose source changes. A file that is not in the snapshot can shrink while it is read. */
 const CHANGED_TRIES_MAX = 3
@@ -203,7 +201,7 @@ export class WorkerFiles implements TaskFiles {
         if (isDiskError(error.code)) diskFailedAt ??= scheduler.now()
         const mayPass = isTransientTransferError(error)
           ? scheduler.now() - heardAt < SILENCE_MS_MAX
-          : isDiskError(error.code) && scheduler.now() - (diskFailedAt ?? 0) < DISK_ERROR_MS_MAX
+          : isDiskError(error.code) && scheduler.now() - (diskFailedAt ?? 0) < LIMITS.attemptDiskErrorMsMax
         if (signal.aborted || !mayPass) throw error
         logger.info({ err: error, task: record.taskId }, 'the upload of a task was interrupted')
       }
@@ -291,7 +289,7 @@ export class WorkerFiles implements TaskFiles {
       if (collected.files > 0) this.addUnreleased(execution, record)
       return collected
     }
-    const untilMs = scheduler.now() + DISK_ERROR_MS_MAX
+    const untilMs = scheduler.now() + LIMITS.attemptDiskErrorMsMax
     try {
       for (let isRetry = false; ; isRetry = true) {
         try {
