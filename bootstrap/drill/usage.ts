@@ -20,10 +20,10 @@ files: causes each fault at each step of a folder that goes along with a task. H
 
 power: cuts the power of a laptop, its keeper and a worker while they write to real ext4 disks; needs root
 
-  --cuts N      number of cuts (14, which has every scene)
+  --cuts N      number of cuts (16, which has every scene)
   --seed N      seed of the first cut; each further cut takes the next number (random)
-  --scene S     only upload, checkpoint, end, download, array, run, copy-out, copy-in, backup, setting or secret
-  --fixed       first plays four fixed cuts, each right after an acknowledgement; without --cuts, only these
+  --scene S     only upload, checkpoint, end, download, array, run, copy-out, copy-in, backup, setting, secret or dataset
+  --fixed       first plays six fixed cuts; without --cuts, only these
   --without-sync TEXT   skips the syncs of all paths that contain TEXT, such as nas/system/populi/files; the drill should then fail
   --json        as above
 

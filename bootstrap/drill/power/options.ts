@@ -12,7 +12,7 @@ export interface PowerOptions {
 
 /** @param argv arguments after `power`. @throws DrillFailure when the options are invalid. */
 export function readPowerOptions(argv: readonly string[]): PowerOptions {
-  const { fixed, cuts = fixed ? undefined : '14', seed, scene, json, ...rest } = parse(argv)
+  const { fixed, cuts = fixed ? undefined : '16', seed, scene, json, ...rest } = parse(argv)
   const only = SCENE_NAMES.find((name) => name === scene)
   if (only !== scene) throw new DrillFailure(`--scene ${scene}: expected one of ${SCENE_NAMES.join(', ')}`)
   const first = wholeNumber('seed', seed)

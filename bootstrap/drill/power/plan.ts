@@ -21,6 +21,8 @@ const TURNS = [
   'end',
   'backup',
   'download',
+  'dataset',
+  'dataset',
 ] as const
 export type SceneName = (typeof TURNS)[number]
 export const SCENE_NAMES = [...new Set(TURNS)]
@@ -62,7 +64,7 @@ export function drawPlan(seed: number, only?: SceneName): Plan {
     disk: pick(random, ['system', 'external'] as const),
     smallFiles: random.float() < 0.15 ? random.integer(200, 500) : random.integer(1, 6),
     largeBytes: random.float() < 0.4 ? random.integer(1e6, 6e6) : random.integer(100, 100_000),
-    isRepeat: random.float() < 0.3,
+    isRepeat: random.float() < (scene === 'dataset' ? 0.6 : 0.3),
   }
 }
 
@@ -76,6 +78,7 @@ function listWriters(scene: SceneName, keeper: MachineName): readonly MachineNam
     run: ['laptop', 'desk'],
     'copy-out': ['desk'],
     'copy-in': ['laptop'],
+    dataset: ['desk'],
   }
   return writers[scene] ?? MACHINES
 }
@@ -90,7 +93,7 @@ const AFTER_ACKNOWLEDGEMENT = {
   isRepeat: false,
 } as const
 
-/** The cuts in which version 0.4 loses data. Their seeds are beyond those of `--seed`. */
+/** The five cuts in which version 0.4 loses data, and one that needs the syncs of a data set. Their seeds are beyond those of `--seed`. */
 export const FIXED_PLANS: readonly Plan[] = [
   { ...AFTER_ACKNOWLEDGEMENT, seed: 9_000_001, scene: 'download', victims: ['laptop'] },
   { ...AFTER_ACKNOWLEDGEMENT, seed: 9_000_002, scene: 'upload', victims: ['desk'] },
@@ -105,4 +108,5 @@ export const FIXED_PLANS: readonly Plan[] = [
     keeper: 'laptop',
     progress: 0.5,
   },
+  { ...AFTER_ACKNOWLEDGEMENT, seed: 9_000_006, scene: 'dataset', victims: ['desk'], isRepeat: true },
 ]

@@ -10,6 +10,7 @@ import { DrillFailure } from '../drill-failure.ts'
 import { isInside, run, runInside } from '../isolation.ts'
 import { cutBackup, cutCopy, cutSecret, cutSetting } from './command-scenes.ts'
 import { Cut } from './cut.ts'
+import { cutDataset } from './dataset-scene.ts'
 import { formHousehold, type Household, removeHousehold } from './household.ts'
 import type { PowerOptions } from './options.ts'
 import type { Plan, SceneName } from './plan.ts'
@@ -27,6 +28,7 @@ const SCENES: Record<SceneName, (cut: Cut) => Promise<void>> = {
   backup: cutBackup,
   setting: cutSetting,
   secret: cutSecret,
+  dataset: cutDataset,
 }
 
 /** It only decides when a hanging cut is reported, and is longer than a lease. */
