@@ -2,7 +2,7 @@
 
 import { existsSync, globSync } from 'node:fs'
 import { isAbsolute, join, relative, resolve } from 'node:path'
-import { PROJECT_TOOLS, quoteForShell } from '../base/index.ts'
+import { listDatasetOptions, PROJECT_TOOLS, quoteForShell } from '../base/index.ts'
 import type { ExcludedPathView, RunRequest, TaskView } from '../node/control/index.ts'
 import type { CliIo } from './io.ts'
 import { formatDatasetAdvice, relativeToStart } from './render/file-notices.ts'
@@ -49,6 +49,8 @@ export function findMissingInputHint(
   ).find((path) => path !== request.environment?.prefix && existsSync(join(path, 'pyvenv.cfg')))
   if (venv !== undefined && folder.setup === undefined && request.demand?.resources?.image === undefined)
     return `the command did not get that virtual environment; \`--environment ${quoteForShell([relative(cwd, venv)])}\` gives it`
+  const ofDataset = findDatasetHint(cwd, request, errors)
+  if (ofDataset !== undefined) return ofDataset
   const above = [...words].find(
     (word) => word.startsWith('../') && isHere(word) && join(folder.inside ?? '', word).startsWith('../'),
   )
@@ -67,6 +69,25 @@ export function findMissingInputHint(
     ? `${path} was not uploaded; \`--with ${quoteForShell([path])}\` uploads it${formatDatasetAdvice([missed], folder.inside)}`
     : (findSetupHint(request, errors) ??
         (hasOtherEnvironment(task) ? undefined : findModuleHint({ cwd, env }, request, errors)))
+}
+
+function findDatasetHint(cwd: string, { demand, folder }: RunRequest, errors: string): string | undefined {
+  for (const [source, path = '', name = ''] of listDatasetOptions(demand?.resources).map((one) =>
+    one.split(':'),
+  )) {
+    const [there, isOutside] = [
+      relative(`/${folder?.inside ?? ''}`, `/${name}`),
+      source === '' && !path.startsWith(`${folder?.path}/`),
+    ]
+    if (isOutside && [path, relative(cwd, path)].some((one) => one.includes('/') && errors.includes(one)))
+      return `the command finds the data set ${path} as ${there}`
+    const isRefused = (line: string): boolean =>
+      /permission denied|read-only file system/i.test(line) &&
+      (line.includes(`${there}/`) || /\/datasets\/[^/]+\/tree/.test(line))
+    if (errors.split('\n').some(isRefused))
+      return `the data set ${there} can only be read; let the command write elsewhere, or upload the folder with \`--with\``
+  }
+  return undefined
 }
 
 function findSetupHint({ folder }: RunRequest, errors: string): string | undefined {

@@ -67,7 +67,7 @@ describe.skipIf(compiler === undefined)('3 real nodes', () => {
     expect((await sizeOf(user, 'attic')) - before).toBeLessThan(1.05 * 40 * 1024)
     expect(await sizeOf(user, 'laptop')).toBeLessThan(2048)
     expect(await user.out('ls; populi files --on attic | grep "data set"')).toMatch(
-      /^data\ndata set laptop:\S+\/data +41.9 MB +3 .*until space is needed$/,
+      /^data\ndata set laptop:\S+\/data +42 MB +3 .*until space is needed$/,
     )
     expect(await user.out('populi events --node attic --json | grep -c files_read')).toBe('2')
   })
@@ -160,6 +160,12 @@ describe.skipIf(compiler === undefined)('3 real nodes', () => {
       '--dataset data',
       'links that lead nowhere',
     ],
+    [
+      'two with one name',
+      'mkdir ../b; cp -r data ../b',
+      '--dataset data --dataset ../b/data',
+      'name a folder above both',
+    ],
     ['a file', 'true', '--dataset data/2', 'is no folder'],
     ['a typo', 'true', '--dataset dtaa', 'laptop has no'],
     ['the project', 'true', '--dataset .', 'does not contain the project'],
@@ -176,6 +182,16 @@ describe.skipIf(compiler === undefined)('3 real nodes', () => {
     const typed = await user.type(run('echo started', options))
     expect(typed).toMatchObject({ out: '', err: expect.stringMatching(error) })
     expect(typed.code).not.toBe(0)
+  })
+
+  it('says what a command has done wrong with a data set', async () => {
+    const { user, run } = await project('mv data ../set; mkdir ../set/lost+found')
+    const type = async (script: string) => (await user.type(run(script, '--dataset ../set'))).err
+    expect(await type('cat ../set/2')).toMatch(/finds the data set \S+ as set/)
+    expect(await type('echo "Permission denied: set/cache" >&2; false')).toContain('can only be read')
+    expect(await type('test ! -e set/lost+found; rm set; mkdir set; touch set/new')).toContain(
+      'in the place of a data set',
+    )
   })
 
   it('names the option for a link out of the project', async () => {

@@ -15,7 +15,7 @@ export const DATASET_ERRORS = {
     'name the folder that it is in, or upload it with `--with`',
   ),
   'dataset.incomplete': entry(
-    'the data set {path} on {node} has links that lead nowhere, or names that are not UTF-8: {paths}',
+    'the data set {path} on {node} has links that lead nowhere or in a circle, or names that are not UTF-8: {paths}',
     409,
     4,
     'mount the disk that they lead to, or delete or rename them',

@@ -97,7 +97,7 @@ function hintForMissing({ errorCode, node }: TaskView, program: string): string 
 export function formatTaskAdvice({ advice = '', taskId }: TaskView): string | undefined {
   if (!Object.hasOwn(REASONS, advice)) return undefined
   const { sentence, hint } = REASONS[advice as Reason]
-  return `${sentence}; ${hint?.replace('logs ID', `logs ${taskId}`)}`
+  return `${sentence}; ${hint?.replace(/\bID\b/, taskId)}`
 }
 
 /** Lists the processes that the command left running, such as `python3 train.py (pid 4242)`; `undefined` if there are none. */

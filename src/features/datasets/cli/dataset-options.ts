@@ -5,7 +5,6 @@ import { basename, join, posix, relative, resolve } from 'node:path'
 import { invalidInput, tryOrUndefined } from '../../../base/index.ts'
 import { absolutePath, type CliIo, type FolderOptions } from '../../../cli/index.ts'
 import type { RunRequest } from '../../../node/control/index.ts'
-import { areOverlapping, isAtOrBelow } from '../../files/index.ts'
 import { type Dataset, withDatasets } from '../core/dataset.ts'
 
 /** @throws CodedError `input.invalid` */
@@ -18,29 +17,11 @@ export function addDatasets(
   const { dataset: typed = [], projectFolder } = flags
   if (folder === undefined) return request
   const home = io.env['HOME'] ?? '~'
-  const all = [
-    ...(projectFolder?.datasets ?? []).map((text) => parse(text, folder.path, folder.path, home)),
-    ...typed.map((text) => parse(text, absolutePath(io, '.'), folder.path, home)),
-  ]
+  const given = [...new Set(typed)].map((text) => parse(text, absolutePath(io, '.'), folder.path, home))
+  const ofFile = (projectFolder?.datasets ?? []).map((text) => parse(text, folder.path, folder.path, home))
   // As with other options, the command line wins.
-  const datasets = [...new Map(all.map((one) => [one.name, one])).values()]
+  const datasets = [...ofFile.filter(({ name }) => !given.some((one) => one.name === name)), ...given]
   if (datasets.length === 0) return request
-  const live = [request.demand?.resources?.extra?.['live'] ?? []].flat().map(String)
-  const others = [...folder.also, ...(folder.alsoIfThere ?? []), ...live, folder.checkpoint ?? []].flat()
-  for (const one of datasets) {
-    const { name } = one
-    if (isAtOrBelow(folder.inside ?? '', name))
-      throw invalidInput('--dataset', name, 'a folder that the command does not start in')
-    const clash =
-      others.find((path) => isAtOrBelow(path, name)) ??
-      datasets.find((other) => other !== one && areOverlapping(other.name, name))?.name
-    if (clash !== undefined)
-      throw invalidInput(
-        '--dataset',
-        name,
-        `a folder that no other option names a part of; leave out ${clash}, also in populi.project.toml`,
-      )
-  }
   const keep = [...new Set([...(folder.keep ?? []), ...datasets.map(({ name }) => name)])]
   return withDatasets({ ...request, folder: { ...folder, keep } }, datasets)
 }

@@ -117,7 +117,17 @@ export class DatasetSteps {
       cleanUp: (_, end) => {
         this.attempts.delete(executionIdOf(record))
         release()
-        return end && Promise.resolve({ datasets: datasetStatesSchema.parse(attempt.used) })
+        const { used, copy } = attempt
+        const isReplaced = used.some(({ name }) =>
+          tryOrUndefined(() => lstatSync(`${copy}/${name}`).isDirectory()),
+        )
+        return (
+          end &&
+          Promise.resolve({
+            datasets: datasetStatesSchema.parse(used),
+            ...(isReplaced && { advice: 'dataset_replaced' }),
+          })
+        )
       },
     }
     return [fetching, linking]

@@ -3,6 +3,7 @@
 import {
   CodedError,
   featureNameForOption,
+  invalidInput,
   type PeerId,
   type Reason,
   type TaskId,
@@ -14,11 +15,31 @@ import { createNoSuchNodeError, type Host, readPreparationId } from '../../../no
 import { ADMIN } from '../../../node/roles/index.ts'
 import { isTransientReason } from '../../../placement/index.ts'
 import { isFinal } from '../../../task/index.ts'
+import { areOverlapping, isAtOrBelow } from '../../files/index.ts'
 import { keepersFeature } from '../../keepers/index.ts'
 import { type Dataset, listDatasets, withDatasets } from '../core/dataset.ts'
 import type { AwaitedDatasets } from '../spec.ts'
 import { CONFIRM_DATASET, DESCRIBE_COPY, FIND_CHECKED_TASK, INSPECT_DATASET } from './messages.ts'
 import { ANSWER_MS_MAX, type DatasetSource } from './source.ts'
+
+/** The link takes the place of whatever the copy has under that name. @throws CodedError `input.invalid` */
+function checkName(dataset: Dataset, all: readonly Dataset[], { folder, demand }: RunRequest): void {
+  const { name } = dataset
+  const refuse = (accepts: string): CodedError => invalidInput('--dataset', name, accepts)
+  if (folder === undefined || isAtOrBelow(folder.inside ?? '', name))
+    throw refuse('a folder that the command does not start in')
+  const twin = all.find((other) => other !== dataset && areOverlapping(other.name, name))
+  if (twin)
+    throw refuse(`names that do not overlap; for ${dataset.path} and ${twin.path}, name a folder above both`)
+  const live = [demand?.resources?.extra?.['live'] ?? []].flat().map(String)
+  const clash = [...folder.also, ...(folder.alsoIfThere ?? []), ...live, folder.checkpoint ?? []]
+    .flat()
+    .find((path) => isAtOrBelow(path, name))
+  if (clash)
+    throw refuse(
+      `a folder that no other option names a part of; leave out ${clash}, also in populi.project.toml`,
+    )
+}
 
 export class DatasetSubmitter {
   private readonly host: Host
@@ -51,6 +72,7 @@ export class DatasetSubmitter {
   /** Names the sources, and asks those that are on. @throws CodedError `dataset.*`, `files.*`, `role.not_allowed`, `task.no_such_node` */
   async prepare(request: RunRequest): Promise<RunRequest> {
     const datasets = listDatasets(request.demand?.resources)
+    for (const one of datasets) checkName(one, datasets, request)
     return datasets.length === 0
       ? request
       : withDatasets(request, await Promise.all(datasets.map((one) => this.check(one))))

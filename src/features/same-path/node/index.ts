@@ -130,13 +130,7 @@ class SamePathFiles {
 
   async protect(record: OfferRecord, readOnly: readonly string[]): Promise<boolean> {
     const [command, copy] = [record.work && commandOf(record.work), this.copies.describe(record)?.copy]
-    // `--no-same-path` leaves out the origin, and rules out every mount.
-    if (
-      command?.files?.origin === undefined ||
-      copy === undefined ||
-      (await this.checkMount(record, command))
-    )
-      return false
+    if (command === undefined || copy === undefined || (await this.checkMount(record, command))) return false
     const unmounted = { copy, root: copy, others: [], isConfined: false, release: () => undefined }
     this.views.set(executionIdOf(record), {
       ...(this.views.get(executionIdOf(record)) ?? unmounted),

@@ -10,6 +10,8 @@ import { listWithLinkTargets } from '../transfer/path-tree.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
 import { sizeOf } from '../walk.ts'
 
+/** Only root may read it, at the top of a disk. */
+const OF_FILE_SYSTEM = 'lost+found'
 const STATE_CHARS = 12
 const HASHED_AT_ONCE = 4096
 
@@ -45,7 +47,10 @@ export function summarizeDataset(entries: readonly Entry[]): DatasetSummary {
 function list(folder: string, followed: string[] = []): Entry[] {
   requireData(folder)
   const skipped: string[] = []
-  const entries = listWithLinkTargets(folder, (one) => skipped.push(one), followed, LIMITS.datasetEntriesMax)
+  const entries = listWithLinkTargets(folder, (one) => skipped.push(one), followed, {
+    entriesMax: LIMITS.datasetEntriesMax,
+    omits: (path) => path === OF_FILE_SYSTEM,
+  })
   checkLimit(`the number of files in ${folder}`, entries.length, LIMITS.datasetEntriesMax)
   // Sockets and pipes have no content. A name that is no UTF-8 is listed with U+FFFD, and not found again.
   const lost = skipped.filter(
@@ -67,7 +72,10 @@ function requireData(root: string): void {
   const folders = new Set([root])
   for (const folder of folders)
     for (const name of wrapReadErrors(folder, () => readdirSync(folder))) {
-      const stats = name.startsWith('.') ? undefined : statIfExists(`${folder}/${name}`, statSync)
+      const stats =
+        name.startsWith('.') || name === OF_FILE_SYSTEM
+          ? undefined
+          : statIfExists(`${folder}/${name}`, statSync)
       if (stats?.isFile()) return
       if (stats?.isDirectory()) folders.add(realpathSync(`${folder}/${name}`))
     }

@@ -8,6 +8,7 @@ import {
   folderEntry,
   isClosedToOthers,
   isPrivate,
+  type OmitPredicate,
   privateIfClosedToOthers,
   statEntry,
   walk,
@@ -81,10 +82,10 @@ export function listWithLinkTargets(
   folder: string,
   skip: (path: string) => void,
   followed: string[],
-  entriesMax?: number,
+  { entriesMax, omits }: { readonly entriesMax?: number | undefined; readonly omits?: OmitPredicate } = {},
   around: readonly string[] = [folder],
 ): Entry[] {
-  const found = walk(folder, undefined, skip, undefined, entriesMax)
+  const found = walk(folder, omits, skip, undefined, entriesMax)
   if (!found.some(({ kind }) => kind === 'link')) return found
   return found.flatMap((entry) => {
     if (entry.kind !== 'link' || linkStaysInside(entry.path, entry.target)) return entry
@@ -99,7 +100,7 @@ export function listWithLinkTargets(
       return []
     }
     const skipInside = (path: string): void => skip(`${entry.path}/${path}`)
-    const inside = listWithLinkTargets(real, skipInside, [], entriesMax, [...around, real])
+    const inside = listWithLinkTargets(real, skipInside, [], { entriesMax }, [...around, real])
     return [
       folderEntry(stats, entry.path),
       ...inside.map((one) => ({ ...one, path: `${entry.path}/${one.path}` })),
