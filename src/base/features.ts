@@ -56,6 +56,7 @@ export const PROTOCOL_FEATURES = {
   schedule_rewinds:
     'The replicated log can set a schedule back after a wrong clock has moved it into the future.',
   trusted_workers: 'As a keeper, the node gives secrets to a worker only if it is named or trusted.',
+  grids: 'As a keeper, the node gives the members of `--grid` their values.',
   environments: 'The node builds the Python environment of a task, and passes it on as a keeper.',
 } as const satisfies Record<string, string>
 

@@ -24,6 +24,8 @@ export const NOTICES = {
     'files.other_folder': '{subject} names {place}; with `--same-path` {effect}',
     'task.dependency_failed':
       'task {task} {ended}, so this one is cancelled without running; `--after {task}:any` would run it all the same',
+    'task.dependents_cancelled':
+      'cancelled too, because of --after: {tasks}; `populi retry {task}` and then `populi retry {first}` submit them again',
     'task.earlier_failures':
       'the exit code leaves out tasks that had already failed: {tasks}; `--since {hours}h` counts them',
     'task.input_unused': '{reader} no standard input; {advice}',

@@ -518,7 +518,7 @@ export const REASONS = {
     '`populi tasks` lists them, and `populi cancel ID` ends one',
   ),
   replaced: reason(
-    'a newer task of its session, or the restart of a server, has replaced the task',
+    'a retry, a newer task of its session, or the restart of a server has replaced the task',
     NOTHING_TO_DO,
   ),
   cancelled_by_user: reason('the task was cancelled by its owner', NOTHING_TO_DO),

@@ -1,9 +1,14 @@
-/** Turns a run request into a task array, according to `--array`, `--each` or `--everywhere`. */
+/** Turns a run request into a task array, according to `--array`, `--each`, `--grid` or `--everywhere`. */
 
-import { CodedError, invalidInput, type Notice, notice } from '../base/index.ts'
-import { hasPlaceholder } from '../base/values/index.ts'
+import { CodedError, checkLimit, invalidInput, LIMITS, type Notice, notice } from '../base/index.ts'
+import { hasPlaceholder, listGridNames } from '../base/values/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
-import type { ArrayIndices } from '../node/task-options/index.ts'
+import {
+  type ArrayIndices,
+  checkGrid,
+  type GridAxis,
+  preparePerLineCommand,
+} from '../node/task-options/index.ts'
 import type { Cli } from './command.ts'
 import { checkNodeSupportsOptions, isOlderNode } from './older-node.ts'
 import { listGivenOptions } from './options.ts'
@@ -12,6 +17,7 @@ import { formatReasonWithCode } from './render/task.ts'
 export interface ArrayOptions {
   readonly array?: ArrayIndices
   readonly each?: string
+  readonly grid?: readonly GridAxis[]
   readonly maxArgs?: number
   readonly everywhere?: boolean
   readonly atOnce?: number
@@ -21,20 +27,26 @@ export interface ArrayOptions {
 /** The default of `--at-once` in version 0.2. A node of that version requires `atOnce` in every array request. */
 const OLDER_AT_ONCE = 4
 
-/** @returns the request with its array, if the options ask for one. @throws CodedError */
+/** @returns the request with its array, if the options ask for one. @param hasCommand false if the command is not final. @throws CodedError */
 export async function applyArrayOptions(
   cli: Cli,
   options: ArrayOptions,
   request: RunRequest,
+  hasCommand = true,
 ): Promise<RunRequest> {
-  const { array, each, maxArgs, everywhere, maxFailures, atOnce = array?.atOnce } = options
-  const [kind, other] = listGivenOptions({ '--array': array, '--each': each, '--everywhere': everywhere })
+  const { array, each, grid, maxArgs, everywhere, maxFailures, atOnce = array?.atOnce } = options
+  const [kind, other] = listGivenOptions({
+    '--array': array,
+    '--each': each,
+    '--grid': grid,
+    '--everywhere': everywhere,
+  })
   const [needsArray] = listGivenOptions({ '--at-once': atOnce, '--max-failures': maxFailures })
   if (kind === undefined && needsArray !== undefined)
     throw invalidInput(
       needsArray,
       `${atOnce ?? maxFailures}`,
-      'the option --array, --each or --everywhere beside it',
+      'the option --array, --each, --grid or --everywhere beside it',
     )
   if (maxArgs !== undefined && each === undefined)
     throw invalidInput('--max-args', `${maxArgs}`, 'the option --each beside it')
@@ -44,9 +56,15 @@ export async function applyArrayOptions(
     ...(other && { [other]: true }),
     ...(everywhere && { '--on': request.on, '--fallback': request.fallback, '--machines': request.machines }),
   })
+  if (grid !== undefined) {
+    const whole = { ...request, array: { ...buildGrid(grid), ...limits } }
+    if (hasCommand) checkGrid(whole)
+    await cli.notices.print(listUnknownName(request.argv, grid))
+    return whole
+  }
   await cli.notices.print(listUnreplacedWord(kind, request.argv))
   if (each !== undefined) {
-    const { groupLines, preparePerLineCommand, readEachOptionLines } = await import('./each-lines.ts')
+    const { groupLines, readEachOptionLines } = await import('./each-lines.ts')
     const argv = preparePerLineCommand(request.argv, maxArgs)
     const lines = groupLines(await readEachOptionLines(cli.io, each), maxArgs)
     return { ...request, argv, array: { indices: [[1, lines.length]], ...limits, maxArgs, lines } }
@@ -63,11 +81,37 @@ export async function applyArrayOptions(
   return { ...request, array: { indices: [[1, machines.length]], ...limits, machines } }
 }
 
+/** The last name changes fastest. @throws CodedError `limit.exceeded` */
+function buildGrid(grid: readonly GridAxis[]): NonNullable<RunRequest['array']> {
+  const size = grid.reduce((product, { values }) => product * values.length, 1)
+  checkLimit('the number of combinations of --grid', size, LIMITS.gridMembersMax)
+  const rows = grid.reduce<string[][]>(
+    (before, { values }) => before.flatMap((row) => values.map((value) => [...row, value])),
+    [[]],
+  )
+  return {
+    indices: [[1, size]],
+    columns: grid.map(({ name }) => name),
+    lines: rows.map((row) => row.join('\0')),
+  }
+}
+
+/** Words with spaces are skipped, as below. */
+function listUnknownName(argv: readonly string[], grid: readonly GridAxis[]): Notice[] {
+  const name = argv
+    .flatMap((word) => (/\s/.test(word) ? [] : listGridNames(word)))
+    .find((one) => !grid.some((axis) => axis.name === one))
+  return notice('task.placeholder', {
+    word: name && `{${name}}`,
+    advice: `\`--grid ${name}=VALUES\` replaces it`,
+  })
+}
+
 /** Warns about GNU parallel placeholders that will not be replaced. Arguments with spaces are skipped, because braces are normal in inline scripts. */
 function listUnreplacedWord(kind: string, argv: readonly string[]): Notice[] {
   const words = argv.filter((word) => !/\s/.test(word))
   const [column] = /(?<!\$)\{\d+[./]*\}/.exec(words.join(' ')) ?? []
-  const split = `{} is the whole line, and \`sh -c 'set -- $1; PROGRAM "$1" "$2"'\` splits it at spaces`
+  const split = `{} is the whole line, and \`--grid a=1,2 --grid b=3,4 -- PROGRAM {a} {b}\` takes several values`
   if (kind === '--each') return notice('task.placeholder', { word: column, advice: split })
   if (kind !== '--array' || argv.includes('-exec')) return []
   const advice = "with --array, `sh -c 'PROGRAM $POPULI_ARRAY_INDEX'` gets the number"

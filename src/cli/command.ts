@@ -8,6 +8,7 @@ import {
   type Client,
   CORE_CALLS,
   type CoreClient,
+  type RetryChanges,
   type RunEvent,
   type RunRequest,
   type StatusView,
@@ -234,7 +235,14 @@ export interface CliFeature extends SettingsContributor, TaskOptionsProvider {
   /** `populi task --made`: the task that has made a file, the path that the file had then, and the task's variables. */
   findMaker?(cli: Cli, file: string): Promise<FileMaker>
   /** `populi retry --same-code`. */
-  repeatWithSameCode?(cli: Cli, task: TaskId, readSecrets: SecretReader): Promise<TaskView>
+  repeatWithSameCode?(
+    cli: Cli,
+    task: TaskId,
+    readSecrets: SecretReader,
+    changes: RetryChanges | undefined,
+  ): Promise<TaskView>
+  /** `populi retry --failed`: the numbers of the members whose later run has completed, or has not ended. */
+  listRetriedMembers?(cli: Cli, array: TaskView): Promise<readonly number[]>
   /** `populi nodes`: the tasks that run in the mesh. */
   runningTasks?(cli: Cli): Promise<readonly { readonly node: string | undefined; readonly name: string }[]>
   /** For `populi down`: lists the work that stops when `node` is shut down. */

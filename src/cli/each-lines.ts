@@ -1,9 +1,7 @@
-/** Reads the input lines of `--each`, and prepares the command that runs for each line. */
+/** Reads the input lines of `--each`. */
 
 import { createReadStream } from 'node:fs'
-import { basename } from 'node:path'
 import { CodedError, checkLimit, invalidInput, LIMITS, limitExceeded } from '../base/index.ts'
-import { hasPlaceholder } from '../base/values/index.ts'
 import { decodeText } from '../node/text-files/index.ts'
 import type { CliIo } from './io.ts'
 import { absolutePath } from './io.ts'
@@ -76,41 +74,4 @@ async function bytesOf(source: AsyncIterable<Uint8Array>, name: string): Promise
     pieces.push(piece)
   }
   return Buffer.concat(pieces)
-}
-
-const SHELL = /^(ba|da|z|k|a)?sh$/
-/** Interpreters that accept inline code, each with the option that introduces the code, such as `sh -c`. */
-const INTERPRETERS: readonly (readonly [program: RegExp, option: RegExp])[] = [
-  [SHELL, /^-[a-zA-Z]*c[a-zA-Z]*$/],
-  [/^(fish|t?csh|python[\d.]*)$/, /^-[a-zA-Z]*c$/],
-  [/^(node|perl|ruby|Rscript|julia)$/, /^(-[a-z]*e|--eval)$/],
-]
-
-/**
- * Guards `--each` against code injection: rejects placeholders inside an inline script, unless the whole script is `{}`. A shell script
- * gets the line as `$1` instead, and also as `$0`, as with `xargs`. Several lines are `"$@"`.
- * @throws CodedError `task.line_in_script`, `input.invalid`
- */
-export function preparePerLineCommand(argv: readonly string[], maxArgs = 1): readonly string[] {
-  const placeholders = argv.filter(hasPlaceholder)
-  const refuseSeveral = (accepts: string): void => {
-    if (maxArgs > 1) throw invalidInput('--max-args', `${maxArgs}`, `1, or ${accepts}`)
-  }
-  if (placeholders.length > 1 || placeholders.some((word) => word !== '{}'))
-    refuseSeveral('a command whose only placeholder is one {} that stands alone')
-  for (const [program, option] of INTERPRETERS) {
-    const at = argv.findIndex((word) => program.test(basename(word)))
-    // Options after a script file or module name belong to that script, not to the interpreter.
-    const isOwn = (word: string, place: number): boolean =>
-      word.startsWith('-') || (program === SHELL && /^-\w*o$/.test(argv[place - 1] ?? ''))
-    const place = at < 0 ? -1 : argv.findIndex((word, later) => later > at && !isOwn(word, later))
-    if (place < 0 || !argv.slice(at + 1, place).some((word) => option.test(word))) continue
-    const script = argv[place]
-    if (script === '{}') refuseSeveral('lines that are arguments instead of scripts')
-    if (script === undefined || script === '{}') continue
-    if (hasPlaceholder(script)) throw new CodedError('task.line_in_script', { program: argv[at] ?? '' })
-    if (program === SHELL && place === argv.length - 1 && placeholders.length === 0)
-      return [...argv, maxArgs > 1 ? `${argv[at]}` : '{}', '{}']
-  }
-  return argv
 }

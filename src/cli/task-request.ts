@@ -8,11 +8,13 @@ import {
   LIMITS,
   needsNvidia,
   notice,
+  type TaskId,
   unixMs,
 } from '../base/index.ts'
 import { parsePathReference } from '../base/values/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
 import {
+  type Dependencies,
   entryAcceptsOption,
   optionName,
   type TaskEntryPoint,
@@ -146,6 +148,16 @@ export async function completeRequest(cli: Cli, flags: TaskFlags, built: RunRequ
   for (const feature of cli.features)
     request = (await feature.completeRequest?.(cli, flags, request)) ?? request
   return request
+}
+
+/** Finds the tasks that `--after` names. */
+export async function resolveDependencies(cli: Cli, typed: Dependencies = []): Promise<RunRequest['after']> {
+  const after = new Map<TaskId, boolean>()
+  for (const one of typed) {
+    const id = await cli.task(one.typed)
+    after.set(id, one.anyEnd && after.get(id) !== false)
+  }
+  return after.size === 0 ? undefined : Array.from(after, ([taskId, anyEnd]) => ({ taskId, anyEnd }))
 }
 
 /** Adds the options that a missing command or a mount implies. @throws if they lack an image. */

@@ -13,7 +13,7 @@ import {
   rangesOfTask,
   type TaskId,
 } from '../base/index.ts'
-import type { RunRequest, TaskView } from '../node/control/index.ts'
+import type { RetryChanges, RunRequest, TaskView } from '../node/control/index.ts'
 import { parseSecretName } from '../node/task-options/index.ts'
 import type { Cli } from './command.ts'
 import { parseEnvFile } from './env-file.ts'
@@ -105,12 +105,20 @@ export async function collectRetrySecrets(
   taskId: TaskId,
   options: EnvAndSecretOptions,
   sources?: RunRequest['secrets'],
+  {
+    changes,
+    secretValues = {},
+  }: { readonly changes?: RetryChanges | undefined; readonly secretValues?: RunRequest['secretValues'] } = {},
 ): Promise<Pick<RunRequest, 'secretValues'>> {
-  const values = new Map(await typedSecrets(cli, taskId, options, sources))
+  const values = new Map(
+    changes ? Object.entries(secretValues) : await typedSecrets(cli, taskId, options, sources),
+  )
   // Use only the local task record. A record from another machine must not decide which variables and files are read here.
   const isIt = (one: TaskView): boolean => includesTask(rangesOfTask(one), taskId)
   const secrets = sources ?? (await cli.client.tasks()).find(isIt)?.secrets ?? {}
-  const open = Object.entries(secrets).filter(([name]) => !values.has(name))
+  const open = Object.entries(secrets).filter(
+    ([name]) => !values.has(name) && !Object.hasOwn({ ...changes?.env, ...changes?.secrets }, name),
+  )
   for (const [source, named] of Map.groupBy(open, ([, from]) => from)) {
     const inFile = isAbsolute(source) ? await readEnvFile(cli.io, source) : undefined
     for (const [name] of named) {

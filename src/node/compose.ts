@@ -86,6 +86,7 @@ export async function composeNode(
   const switchControl = createSwitchControl(opened, node, network, () => applyMeshSwitch(network, listening))
   const core = new CoreControlHandlers({
     ...opened,
+    taskOptions,
     ...execution,
     node,
     listening,

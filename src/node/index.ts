@@ -113,6 +113,7 @@ export {
 } from './submitter/placing.ts'
 export { readPreparationId } from './submitter/preparation-plan.ts'
 export { buildRetryRequest } from './submitter/repeated-task.ts'
+export { applyRetryChanges } from './submitter/retry-changes.ts'
 export { Submission } from './submitter/submission.ts'
 export { COPIED_LOG_PREFIX, Submitter } from './submitter/submitter.ts'
 export { PEER_CONNECT_GRACE_MS, type ResultDownloadService } from './submitter/submitter-context.ts'

@@ -106,12 +106,19 @@ function endPauseIfDue(recorder: TaskRecorder): boolean {
 /** Handles a finished dependency or a check of the retry delay. @returns true if the hold is over and the task should be placed. */
 export function applyHoldEvent(
   recorder: TaskRecorder,
-  event: Extract<SubmitterEvent, { type: 'hold-checked' | 'dependency-ended' }>,
+  event: Extract<SubmitterEvent, { type: 'hold-checked' | 'dependency-replaced' | 'dependency-ended' }>,
 ): boolean {
   const { state, after = [] } = recorder.record
   if (event.type === 'hold-checked') {
     if (state !== 'queued' || isArrayRunning(recorder.record) || recorder.endsAtDeadline()) return false
     return endPauseIfDue(recorder)
+  }
+  if (event.type === 'dependency-replaced') {
+    recorder.update({
+      after: after.map((one) => (one.taskId === event.taskId ? { ...one, taskId: event.by } : one)),
+    })
+    recorder.mustWrite()
+    return false
   }
   if (event.failure !== undefined) {
     recorder.finish('cancelled', { reason: 'dependency_failed', error: event.failure })

@@ -155,11 +155,15 @@ export class SubmittedTask {
         return this.fallback.spanOver()
       case 'cancel-requested':
         return this.onCancel(event.replacedBy)
+      case 'succeeded-by':
+        this.recorder.update({ successor: event.successor })
+        return this.onCancel(event.successor)
       case 'interrupt-requested':
         return this.onInterrupt()
       case 'steered':
         return applySteering(this.recorder, event)
       case 'hold-checked':
+      case 'dependency-replaced':
       case 'dependency-ended':
         return applyHoldEvent(this.recorder, event) ? this.place({}) : undefined
       case 'member-made':

@@ -67,6 +67,14 @@ export type SubmitterEvent =
   /** The timer set by a `wake-at` effect has fired, so the lease that this node granted the worker may have expired. */
   | { readonly type: 'span-over' }
   | { readonly type: 'cancel-requested'; readonly replacedBy?: TaskRecord['taskId'] }
+  /** `populi retry` has put another task in the place of this waiting one. */
+  | { readonly type: 'succeeded-by'; readonly successor: TaskRecord['taskId'] }
+  /** The same has happened to a task that this one depends on. */
+  | {
+      readonly type: 'dependency-replaced'
+      readonly taskId: TaskRecord['taskId']
+      readonly by: TaskRecord['taskId']
+    }
   /** Ctrl-C: a cancel that lets the command save its work first. It has no effect on a task that is cancelled already. */
   | { readonly type: 'interrupt-requested' }
   /** `cancel --force`: end a cancelled task without waiting for its worker. */
@@ -99,7 +107,7 @@ export type SubmitterEvent =
       readonly type: 'folder-updated'
       readonly change: Pick<
         NonNullable<TaskRecord['folder']>,
-        'git' | 'checkpoint' | 'warnings' | 'home' | 'unfetched'
+        'git' | 'after' | 'checkpoint' | 'warnings' | 'home' | 'unfetched'
       >
     }
   /** All ranks of the group have their leases, GPUs and files, and can reach each other. */

@@ -7,8 +7,10 @@ import {
   addToRanges,
   countNumbersInRanges,
   expandRanges,
+  formatGridValues,
   formatRanges,
   type IntegerRanges,
+  splitGridLine,
 } from '../base/values/index.ts'
 import type { Usage } from './messages.ts'
 import type { SubmitterEvent } from './submitter-events.ts'
@@ -63,9 +65,10 @@ export function arrayIndexAt(array: TaskArray, position: number): number {
   return present(array.indices[low], 'a range')[0] + position - (all[low] ?? 0)
 }
 
-/** The display name of a member: its first line, its machine, or its number. */
+/** The display name of a member: its values, its first line, its machine, or its number. */
 export function arrayMemberLabelAt(array: TaskArray, position: number): string {
   const index = arrayIndexAt(array, position)
+  if (array.columns) return formatGridValues(splitGridLine(array.columns, array.lines?.[index - 1] ?? ''))
   return (array.lines ?? array.machines)?.[index - 1]?.replace(/\0.*/s, ' …') ?? String(index)
 }
 

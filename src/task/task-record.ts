@@ -146,6 +146,8 @@ export const arrayInputsSchema = z.object({
   indices: z.array(rangeSchema).readonly(),
   /** The input lines of `--each`. The member with index `i` gets `lines[i - 1]`. */
   lines: z.array(z.string()).readonly().optional(),
+  /** The names of `--grid`. Each line then has their values, separated by NUL. */
+  columns: z.array(z.string()).readonly().optional(),
   /** The machines of `--everywhere`. The member with index `i` runs on `machines[i - 1]`. */
   machines: z.array(branded<NodeId>()).readonly().optional(),
 })
@@ -239,6 +241,11 @@ const recordSchema = z.object({
   submittedAfter: dependenciesSchema,
   /** The task that this one repeats. */
   retryOf: branded<TaskId>().optional(),
+  /** The waiting task whose place this one has taken, and the task that has taken this one's. */
+  replaces: branded<TaskId>().optional(),
+  successor: branded<TaskId>().optional(),
+  /** The time that counts for its place in the queue, if that is not its creation. */
+  placeUnixMs: unixMs.optional(),
   /** Set by `populi queue --hold`: no attempt starts until the task is released. */
   isHeld: z.boolean().optional(),
   array: arraySchema.optional(),
@@ -378,6 +385,8 @@ export type TaskSpec = Pick<
   | 'after'
   | 'submittedAfter'
   | 'retryOf'
+  | 'replaces'
+  | 'placeUnixMs'
   | 'isHeld'
   | 'array'
   | 'group'

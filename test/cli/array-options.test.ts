@@ -121,7 +121,11 @@ it.each([
   const input = 'a b\0two\nlines\0-c\0{}\0e\0'
   const { array, argv = [] } = await submitted(['--each', '-', '--max-args', '2', '--', ...command], [input])
   const outputs = array?.lines?.map((line, at) => {
-    const [program = '', ...words] = withArrayLine({ argv, env: {} }, line, at + 1).argv
+    const [program = '', ...words] = withArrayLine(
+      { argv, env: {} },
+      { lines: Array(at + 1).fill(line) },
+      at + 1,
+    ).argv
     return execFileSync(program, words, { encoding: 'utf8' })
   })
   expect(outputs).toHaveLength(3)

@@ -255,7 +255,10 @@ describe('lines and machines', () => {
         .sort((a, b) => a.from - b.from)
         .map(({ argv }) => argv[2]),
     ).toEqual(['x100y', 'x$& {}y', 'x200y'])
-    expect(buildRetryRequest(record, { onlyFailed: true }).array).toMatchObject({ indices: [[1, 3]], lines })
+    expect(buildRetryRequest(record, { onlyFailed: true }, new Map()).array).toMatchObject({
+      indices: [[1, 3]],
+      lines,
+    })
   })
 
   it('a member for a machine runs there, and not at home when that machine is lost', async () => {

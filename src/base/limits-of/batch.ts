@@ -64,6 +64,8 @@ export const BATCH_LIMITS = {
   workerPreparationsMax: 32,
   /** A free GPU waits this long for a preparation. Then ready tasks pass. */
   preparationAwaitedMs: 5000,
+  /** Combinations of `--grid`. More are refused with `limit.exceeded`. */
+  gridMembersMax: 100_000,
   /** Folders for which a submitter caches the workers that have a copy. */
   locatedFoldersMax: 4096,
   /** Shares whose last turn a worker remembers. An older one counts as new. */

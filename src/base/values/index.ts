@@ -2,6 +2,16 @@
 export { isLoopback, isWildcardAddress, listenAddressKind, splitHostPort } from './address.ts'
 export { choiceKind } from './choice.ts'
 export { DURATION_UNITS, durationKind, durationMsKind, formatDuration } from './duration.ts'
+export {
+  expandGridNames,
+  formatGridValues,
+  GRID_NAME_PATTERN,
+  GRID_VARIABLE,
+  listGridNames,
+  readGridValues,
+  splitGridLine,
+  usesGridName,
+} from './grid.ts'
 export { labelsKind, nameKind } from './labels.ts'
 export { listKind, parseNameValueLines } from './list.ts'
 export { findMatchingName } from './name.ts'

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { isErrorWithCode } from '../../base/index.ts'
+import { isErrorWithCode, notice } from '../../base/index.ts'
 import type { TaskView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { confirmWithUser } from '../confirm.ts'
@@ -76,6 +76,14 @@ async function cancel(cli: Cli, id: string, force: boolean, mayHaveEnded: boolea
   try {
     const ended = await cli.client.cancel(await cli.task(id, true), force ? { force } : undefined)
     await cli.answer(ended, (task) => formatTaskEndSentence(task))
+    if (!mayHaveEnded)
+      await cli.notices.print(
+        notice('task.dependents_cancelled', {
+          tasks: ended.dependents?.map(({ taskId, name }) => `${printable(name)} (${taskId})`),
+          task: ended.taskId,
+          first: ended.dependents?.[0]?.taskId,
+        }),
+      )
     // Fetch the task again, because the node decides what happens to result files only after the task has ended.
     const settled =
       ended.folder && !cli.json ? await cli.client.task(ended.taskId).catch(() => ended) : undefined

@@ -4,87 +4,99 @@ import { type Notice, notice, present, type TaskId, toCodedError, tryOrUndefined
 import type { TaskView } from '../../node/control/index.ts'
 import { refuseConflictingOptions } from '../array-options.ts'
 import { addCommand, type Cli, findFeatureNeed, VERBOSE_OPTION } from '../command.ts'
-import { checkNodeSupportsOptions } from '../older-node.ts'
+import { checkNodeSupportsOptions, isOlderNode } from '../older-node.ts'
 import { listFileNotices, listUploadNotices } from '../render/file-notices.ts'
 import { findWaitingResults, formatDownloadSummary } from '../render/files.ts'
 import { formatKeeperNote } from '../render/task.ts'
-import {
-  addRetryVariableOptions,
-  collectRetrySecrets,
-  type EnvAndSecretOptions,
-} from '../variable-options.ts'
+import { type RetryFlags, readRetryChanges, type TypedChanges } from '../retry-options.ts'
+import { addTaskFlags } from '../task-request.ts'
+import { collectRetrySecrets } from '../variable-options.ts'
+
+type RetryOptions = RetryFlags & { failed?: boolean; force?: boolean; sameCode?: boolean }
 
 export function addRetryCommand(cli: Cli, program: Command): void {
-  const command = addCommand<EnvAndSecretOptions & { failed?: boolean; force?: boolean; sameCode?: boolean }>(
-    cli,
-    program,
-    'retry',
-    {
-      group: 'tasks',
-      summary: 'submit a task again, or the failed members of an array',
-      description:
-        'Prints the id of a new task with the same command and options, except --deadline. It waits only for those tasks in --after that were retried too. A folder is uploaded as it is now. For a task of a keeper, that holds only on the machine where it was typed. The results of the tasks that the old one came after still replace newer files. Secrets are read again from this shell, their env file or the store.',
-      examples: ['populi retry 4711', 'populi retry --failed 4711', "populi retry --same-code 'sweep[2]'"],
-      run: async (options, [id = '']) => {
-        const { failed: onlyFailed = false, force } = options
-        await checkNodeSupportsOptions(
-          cli,
-          { '--force': force, '--env': options.env, '--env-file': options.envFile },
-          '0.3',
-        )
-        const task = await cli.task(id, force)
-        if (options.sameCode) return await repeatWithSameCode(cli, task, options)
-        const secrets = await collectRetrySecrets(cli, task, options)
-        if (force === true) await giveUp(cli, task)
-        const begunUnixMs = cli.io.now()
-        const again = await cli.client.retry(task, { onlyFailed, ...secrets })
-        await cli.answer(again, ({ taskId }) => `${taskId}\n`)
-        const { sent, inside } = again.folder ?? {}
-        // The new task exists already, so a failed lookup must not fail the command.
-        const old = await cli.client.task(task).catch(() => undefined)
-        const size = again.array?.size
-        const isFresh = (old?.folder?.home?.atUnixMs ?? 0) >= begunUnixMs
-        const isOrphan = old?.reason === 'dependency_failed' && again.afterRetries === undefined
-        const differences = [
-          id === task ? undefined : describeOtherFolder(again, cli.io.cwd),
-          isOrphan
-            ? 'does not wait for the tasks in --after; to wait, cancel it, retry those, and then retry it again'
-            : undefined,
-          again.folder?.isCopy
-            ? `has the files that ${again.typedOn} uploaded last to the keeper; \`populi retry ${task}\` on ${again.typedOn} would upload its edits`
-            : undefined,
-        ]
-        // The JSON of the new task does not show what it lacks from the old one.
-        await cli.notices.print(
-          [
-            old ? listMissingFiles(old, cli.io.now()) : [],
-            sent ? listUploadNotices(sent, inside) : [],
-            differences.flatMap((difference) => notice('task.retry_differs', { difference })),
-            old?.folder?.home?.state === 'home' &&
-            (isFresh || (old.restartsAlways && !old.server)) &&
-            !cli.json
-              ? listFileNotices(isFresh ? old : { ...old, folder: { ...old.folder, home: undefined } })
-              : [],
-          ].flat(),
-        )
-        const lines = [
-          // A name can mean the small array that `retry --failed` has made.
-          size && `the new array has ${size} ${size === 1 ? 'member' : 'members'}`,
-          old && isFresh && formatDownloadSummary(old),
-          again.afterRetries &&
-            `the new task comes after task ${again.afterRetries.join(', ')}, the retry of its --after`,
-          again.noKeeper
-            ? `this machine has to stay on, because no other machine keeps the task (${again.noKeeper})`
-            : again.typedOn &&
-              !again.folder?.isCopy &&
-              !cli.json &&
-              ((await findFeatureNeed(cli, again)) ?? formatKeeperNote(again)),
-        ]
-        for (const line of cli.json ? [] : lines) if (line) await cli.say(`populi: ${line}\n`)
-      },
+  const command: Command = addCommand<RetryOptions>(cli, program, 'retry', {
+    group: 'tasks',
+    summary: 'submit a task again, or correct one that waits',
+    usualOptions: ['--failed', '--same-code', '--force', '--on', '--min-vram', '--env', '--timeout'],
+    description:
+      'Prints the id of a new task with the same command and options, except --deadline. Any option of `submit`, and a new command after --, changes them. A task that still waits is replaced, and the new one keeps its place and the tasks that come after it. Otherwise it waits only for those tasks in --after that were retried too. A folder is uploaded as it is now. For a task of a keeper, that holds only on the machine where it was typed. The results of the tasks that the old one came after still replace newer files. Secrets are read again from this shell, their env file or the store.',
+    examples: [
+      'populi retry 4711',
+      'populi retry --failed sweep --min-vram 20GiB',
+      'populi retry 4711 -- python3 train.py --batch 16',
+      "populi retry --same-code 'sweep[2]'",
+    ],
+    run: async (options, [id = '', ...argv]) => {
+      const { failed: onlyFailed = false, force } = options
+      await checkNodeSupportsOptions(
+        cli,
+        { '--force': force, '--env': options.env, '--env-file': options.envFile },
+        '0.3',
+      )
+      const task = await cli.task(id, force)
+      const typed = await readRetryChanges(cli, command, task, options, argv)
+      if (options.sameCode) return await repeatWithSameCode(cli, task, options, typed)
+      refuseConflictingOptions(
+        '--failed',
+        onlyFailed ? { '--array': options.array, '--each': options.each, '--grid': options.grid } : {},
+      )
+      const secrets = await collectRetrySecrets(cli, task, options, undefined, typed)
+      if (force === true) await giveUp(cli, task)
+      const begunUnixMs = cli.io.now()
+      const skips = onlyFailed ? await listRetriedMembers(cli, task) : []
+      const request = { onlyFailed, replacesWaiting: true, ...secrets }
+      const changes = skips.length > 0 ? { ...NO_CHANGES, ...typed.changes, skips } : typed.changes
+      const again = await (changes
+        ? cli.client.retryChanged(task, { ...request, changes })
+        : cli.client.retry(task, request))
+      await cli.answer(again, ({ taskId }) => `${taskId}\n`)
+      const { sent, inside } = again.folder ?? {}
+      // The new task exists already, so a failed lookup must not fail the command.
+      const old = await cli.client.task(task).catch(() => undefined)
+      const size = again.array?.size
+      const isFresh = (old?.folder?.home?.atUnixMs ?? 0) >= begunUnixMs
+      const isOrphan = old?.reason === 'dependency_failed' && again.afterRetries === undefined
+      const differences = [
+        id === task ? undefined : describeOtherFolder(again, cli.io.cwd),
+        isOrphan
+          ? 'does not wait for the tasks in --after; to wait, cancel it, retry those, and then retry it again'
+          : undefined,
+        again.folder?.isCopy
+          ? `has the files that ${again.typedOn} uploaded last to the keeper; \`populi retry ${task}\` on ${again.typedOn} would upload its edits`
+          : undefined,
+      ]
+      // The JSON of the new task does not show what it lacks from the old one.
+      await cli.notices.print(
+        [
+          old ? listMissingFiles(old, cli.io.now()) : [],
+          sent ? listUploadNotices(sent, inside) : [],
+          differences.flatMap((difference) => notice('task.retry_differs', { difference })),
+          old?.folder?.home?.state === 'home' && (isFresh || (old.restartsAlways && !old.server)) && !cli.json
+            ? listFileNotices(isFresh ? old : { ...old, folder: { ...old.folder, home: undefined } })
+            : [],
+        ].flat(),
+      )
+      const lines = [
+        old?.successor === again.taskId &&
+          `the new task has the place of task ${task}, which had not started`,
+        // A name can mean the small array that `retry --failed` has made.
+        size && `the new array has ${size} ${size === 1 ? 'member' : 'members'}`,
+        old && isFresh && formatDownloadSummary(old),
+        again.afterRetries &&
+          `the new task comes after task ${again.afterRetries.join(', ')}, the retry of its --after`,
+        again.noKeeper
+          ? `this machine has to stay on, because no other machine keeps the task (${again.noKeeper})`
+          : again.typedOn &&
+            !again.folder?.isCopy &&
+            !cli.json &&
+            ((await findFeatureNeed(cli, again)) ?? formatKeeperNote(again)),
+      ]
+      for (const line of cli.json ? [] : lines) if (line) await cli.say(`populi: ${line}\n`)
     },
-  )
-    .argument('<id>', 'id or name of a task or array that has ended, or `last`')
+  })
+    .argument('<id>', 'id or name of a task or array that has ended or still waits, or `last`')
+    .argument('[command...]', 'another program and its arguments; put -- before them')
     .option(
       '--same-code',
       'use the files that the task was submitted with, instead of the folder as it is now',
@@ -94,21 +106,40 @@ export function addRetryCommand(cli: Cli, program: Command): void {
       '--force',
       'first give an unfinished task up, as `populi cancel --force` does; both may then run at once',
     )
-  addRetryVariableOptions(command.option(...VERBOSE_OPTION))
+  addTaskFlags(cli, command, 'submit').option(...VERBOSE_OPTION)
+}
+
+const NO_CHANGES = { cwd: undefined, env: {}, on: undefined, timeoutMs: undefined }
+
+async function listRetriedMembers(cli: Cli, id: TaskId): Promise<readonly number[]> {
+  const task = await cli.client.task(id)
+  if (task.array === undefined || (await isOlderNode(cli, '0.6'))) return []
+  return (await cli.features.find((one) => one.listRetriedMembers)?.listRetriedMembers?.(cli, task)) ?? []
 }
 
 async function repeatWithSameCode(
   cli: Cli,
   id: TaskId,
-  options: EnvAndSecretOptions & { failed?: boolean; force?: boolean },
+  options: RetryOptions,
+  typed: TypedChanges,
 ): Promise<void> {
-  refuseConflictingOptions('--same-code', { '--failed': options.failed, '--force': options.force })
+  refuseConflictingOptions('--same-code', {
+    '--failed': options.failed,
+    '--force': options.force,
+    '--with': options.with,
+    '--follow-edits': options.followEdits,
+  })
   await checkNodeSupportsOptions(cli, { '--same-code': true }, '0.5')
   const repeat = present(
     cli.features.find((one) => one.repeatWithSameCode)?.repeatWithSameCode,
     'the feature runs',
   )
-  const again = await repeat(cli, id, (sources) => collectRetrySecrets(cli, id, options, sources))
+  const again = await repeat(
+    cli,
+    id,
+    (sources) => collectRetrySecrets(cli, id, options, sources, typed),
+    typed.changes,
+  )
   await cli.answer(again, ({ taskId }) => `${taskId}\n`)
   if (again.folder?.sent) await cli.notices.print(listUploadNotices(again.folder.sent))
 }

@@ -26,6 +26,7 @@ import {
   addTaskArguments,
   buildRunRequest,
   completeRequest,
+  resolveDependencies,
   SHORT_HELP_OPTIONS,
   type TaskFlags,
 } from '../task-request.ts'
@@ -101,14 +102,8 @@ async function buildSubmission(
     ...(await applyArrayOptions(cli, all, await completeRequest(cli, all, single))),
     ...(single.keeper === '' && { keeper: undefined }),
   }
-  const after = new Map<TaskId, boolean>()
-  for (const { typed, anyEnd } of all.after ?? []) {
-    const id = await cli.task(typed)
-    after.set(id, anyEnd && after.get(id) !== false)
-  }
-  return after.size === 0
-    ? request
-    : { ...request, after: Array.from(after, ([taskId, anyEnd]) => ({ taskId, anyEnd })) }
+  const after = await resolveDependencies(cli, all.after)
+  return after ? { ...request, after } : request
 }
 
 export function addRequestCommand(cli: Cli, program: Command): void {
@@ -142,6 +137,7 @@ export function addSubmitCommand(cli: Cli, program: Command): void {
       '--after',
       '--array',
       '--each',
+      '--grid',
       '--keeper',
     ],
     description:

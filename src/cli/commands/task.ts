@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { formatDatasetState, formatMemory, quoteForShell } from '../../base/index.ts'
-import { formatLocalIso } from '../../base/values/index.ts'
+import { formatGridValues, formatLocalIso } from '../../base/values/index.ts'
 import type { TaskDetailView } from '../../node/control/index.ts'
 import { isMacos } from '../../os/index.ts'
 import { refuseConflictingOptions } from '../array-options.ts'
@@ -96,6 +96,7 @@ function renderTask(
       ['Ray', task.ray ? 'on every machine; the first one is the head, and runs the command' : undefined],
       ['secrets', task.secrets && Object.keys(task.secrets).join(', ')],
       ['data sets', task.datasets?.map((one) => `${one.name} (${formatDatasetState(one)})`).join(', ')],
+      ['values', task.values && formatGridValues(task.values)],
       ['limits', formatResourceLimits(task.demand)],
       ['used', usageText(task)],
       ['work type', task.demand.workType],

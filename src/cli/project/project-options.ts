@@ -17,8 +17,8 @@ import { ProjectReader, type ProjectSetup } from './read-project.ts'
 /** The flags of `run` that a project file may set although they are not task options. */
 const RUN_FLAGS = ['--tty', '--interactive', '--quiet']
 
-/** Any one of these options on the command line overrides all three in the file. */
-const ARRAY_KINDS = ['array', 'each', 'everywhere']
+/** Any one of these options on the command line overrides all of them in the file. */
+const ARRAY_KINDS = ['array', 'each', 'grid', 'everywhere']
 
 /** For these options, command-line values are added to the file's values. */
 const ADDED_TO = ['env', 'envFile', 'secret', 'with', 'keep', 'dataset']

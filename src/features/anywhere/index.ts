@@ -22,3 +22,4 @@ export const anywhereFeature = defineFeature({
 
 export { collectTasks } from './cli/tasks.ts'
 export type { TaskLookupService } from './node/index.ts'
+export { hasTakenEffect, listRetries, readMemberLabel, readSweep } from './sweep.ts'

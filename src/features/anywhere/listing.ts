@@ -1,6 +1,7 @@
 /** Filters and sorts tasks for a query, and merges pages from several sources. */
 
 import { LIMITS } from '../../base/index.ts'
+import { formatGridValues } from '../../base/values/index.ts'
 import type {
   TaskCursor,
   TaskDetailView,
@@ -21,6 +22,9 @@ const cursorOf = ({ createdUnixMs, taskId }: TaskCursor): TaskCursor => ({ creat
 export const nameOfTask = ({ name, argv: [program = ''] }: TaskView): string =>
   name ?? program.slice(program.lastIndexOf('/') + 1)
 
+export const nameWithValues = (task: TaskView): string =>
+  task.values ? `${nameOfTask(task)} ${formatGridValues(task.values)}` : nameOfTask(task)
+
 export const searchTextOf = ({ name = '', argv }: TaskView): string =>
   `${name} ${argv.join(' ')}`.toLowerCase()
 
@@ -37,6 +41,7 @@ export function matchesTaskQuery(task: TaskView, query: TaskQuery): boolean {
   // A worker does not have the parent array, so it lists each array member separately.
   const isOwnLine = task.partOf === undefined || members === 'all' || task.source === 'worker'
   if (partOf === undefined ? !isOwnLine : task.partOf !== partOf) return false
+  if (query.onlyRetries && task.retryOf === undefined) return false
   if (task.model !== undefined && task.state === 'cancelled' && isOverview(query)) return false
   // An array's own state is `queued` while its member tasks run. If those are not listed separately, let the array match `running` too.
   const state = task.reason === 'array_at_work' && members !== 'all' ? [task.state, 'running'] : [task.state]

@@ -49,4 +49,4 @@ export async function findTaskIdByName(
   }
 }
 
-export { abridgeTaskView, nameOfTask } from './listing.ts'
+export { abridgeTaskView, nameOfTask, nameWithValues } from './listing.ts'

@@ -1,7 +1,7 @@
 /** Reads the end of a task's output: the progress of a running task, or the error of a failed one. */
 import { LIMITS, type TaskId } from '../../base/index.ts'
 import type { Client, CoreClient, TaskView } from '../../node/control/index.ts'
-import type { ANYWHERE_CALLS } from '../anywhere/spec.ts'
+import { type ANYWHERE_CALLS, nameWithValues } from '../anywhere/spec.ts'
 import { TaskOutputLineBuffer } from './output-lines.ts'
 import type { TaskFailure } from './spec.ts'
 
@@ -44,10 +44,11 @@ export async function readTaskFailure(
   control: TaskSearchClient,
   task: TaskView,
   readsOutput = true,
+  failedRuns?: readonly TaskView[],
 ): Promise<TaskFailure> {
   const hasMembers = (task.array ?? task.members) !== undefined
-  const failed = hasMembers ? await findFailedMembers(control, task) : []
-  const members = failed.map(({ taskId, name = `task ${taskId}` }) => name)
+  const failed = failedRuns ?? (hasMembers ? await findFailedMembers(control, task) : [])
+  const members = failed.map((one) => (one.name === undefined ? `task ${one.taskId}` : nameWithValues(one)))
   const { taskId } = failed[0] ?? task
   if (!readsOutput) return { taskId, members, lines: [], cause: undefined }
   const { all, stderr } = await readLastLines(control, taskId)

@@ -1,5 +1,6 @@
 /** The recap: which tasks failed, began again or completed while the user was away, and which results wait elsewhere (ADR 0108). */
-import { LIMITS, type NodeId, unixMs } from '../../base/index.ts'
+
+import { includesTask, LIMITS, type NodeId, rangesOfTask, unixMs } from '../../base/index.ts'
 import {
   ago,
   findWaitingResults,
@@ -10,6 +11,7 @@ import {
   formatTruncatedList,
 } from '../../cli/render/index.ts'
 import type { TaskState, TaskView } from '../../node/control/index.ts'
+import { hasTakenEffect, listRetries, readSweep } from '../anywhere/index.ts'
 import { nameOfTask } from '../anywhere/spec.ts'
 import { hasFailure, readTaskFailure, type TaskSearchClient } from './last-lines.ts'
 import type { RecapEntry } from './spec.ts'
@@ -32,8 +34,9 @@ export async function collectRecap(
   query: RecapQuery,
 ): Promise<readonly RecapEntry[]> {
   const { mesh, nowUnixMs, sinceUnixMs } = query
-  const [local, ...pages] = await Promise.all([
+  const [local, allRetries, ...pages] = await Promise.all([
     control.tasks(),
+    listRetries(control, sinceUnixMs, mesh),
     ...STATE_GROUPS.map((states) =>
       control.searchTasks({ mesh, states, sinceUnixMs: unixMs(sinceUnixMs), limit: LIMITS.taskPageMax }),
     ),
@@ -42,10 +45,14 @@ export async function collectRecap(
   const endOf = ({ endedUnixMs = unixMs(nowUnixMs) }: TaskView): number => endedUnixMs
   // A `populi run` has printed its end in a terminal, so the tasks that nobody has seen come first.
   const tasks = found.filter(isUnwatched).toSorted((a, b) => +a.attached - +b.attached || endOf(b) - endOf(a))
+  const retries = allRetries.filter(hasTakenEffect)
+  const unrepaired = await Promise.all(
+    tasks
+      .filter((task) => hasFailure(task) && !retries.some(({ retryOf }) => retryOf === task.taskId))
+      .map((task) => withSweep(control, task, retries)),
+  )
   // A schedule that fails every minute takes one entry.
-  const failed = [
-    ...Map.groupBy(tasks.filter(hasFailure), ({ schedule, taskId }) => schedule ?? taskId).values(),
-  ]
+  const failed = [...Map.groupBy(unrepaired.flat(), ({ schedule, taskId }) => schedule ?? taskId).values()]
   const restarted = tasks.filter(({ restarts }) => restarts !== undefined && restarts.atUnixMs >= sinceUnixMs)
   const list = mesh ? 'tasks --mesh' : 'tasks'
   const max = LIMITS.recapTasksMax
@@ -69,6 +76,30 @@ export async function collectRecap(
     ...describeCompleted(tasks.filter(({ state }) => state === 'completed')),
     ...gaps.map((text): RecapEntry => ({ kind: 'missing', text, commands: [] })),
   ]
+}
+
+type FailedTask = TaskView & { readonly failedRuns?: readonly TaskView[] }
+
+/** An array with retries counts the newest run of each member of its sweep. @returns nothing if none of them has failed. */
+async function withSweep(
+  control: TaskSearchClient,
+  task: TaskView,
+  retries: readonly TaskView[],
+): Promise<FailedTask[]> {
+  const hasRetries =
+    task.retryOf ?? retries.some(({ retryOf }) => retryOf && includesTask(rangesOfTask(task), retryOf))
+  const sweep = task.array && hasRetries ? await readSweep(control, task).catch(() => undefined) : undefined
+  if (task.array === undefined || sweep === undefined || sweep.unasked.length > 0) return [task]
+  const failedRuns = sweep.members.filter(({ state }) => state === 'failed' || state === 'cancelled')
+  const size = Math.max(sweep.members.length, task.array.size)
+  const unmade = task.array.size - task.array.completed - task.array.failed - task.array.unfinished
+  const array = {
+    ...task.array,
+    size,
+    failed: failedRuns.length,
+    completed: size - failedRuns.length - unmade,
+  }
+  return failedRuns.length + unmade === 0 ? [] : [{ ...task, array, failedRuns }]
 }
 
 const keepLastViews = (tasks: readonly TaskView[]): readonly TaskView[] => [
@@ -105,12 +136,16 @@ const describeCompleted = (tasks: readonly TaskView[]): readonly RecapEntry[] =>
 
 async function describeFailure(
   control: TaskSearchClient,
-  task: TaskView,
+  task: FailedTask,
   earlierRuns: number,
   { readsOutput, nowUnixMs }: RecapQuery,
 ): Promise<RecapEntry> {
   const { taskId, node, array, endedUnixMs, source } = task
-  const { members, cause, taskId: printer } = await readTaskFailure(control, task, readsOutput)
+  const {
+    members,
+    cause,
+    taskId: printer,
+  } = await readTaskFailure(control, task, readsOutput, task.failedRuns)
   const which = members.length === 0 ? '' : ` (${formatTruncatedList(members)})`
   const how = array?.failed
     ? `${describeFailedMembers(array, endedUnixMs !== undefined)}${which}`

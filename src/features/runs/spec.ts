@@ -4,6 +4,7 @@ import { z } from 'zod'
 import { inputDifferenceSchema } from '../../base/index.ts'
 import {
   absent,
+  changedRetrySchema,
   count,
   defineCall,
   list,
@@ -71,7 +72,11 @@ export const RUN_CALLS = {
   repeatRun: defineCall({
     route: 'POST /v1/runs/repeat',
     roles: SUBMITTING_ROLES,
-    input: z.object({ task: taskIdField, secretValues: runRequestSchema.shape.secretValues }),
+    input: z.object({
+      task: taskIdField,
+      secretValues: runRequestSchema.shape.secretValues,
+      changes: optional(changedRetrySchema.shape.changes),
+    }),
     output: taskSchema,
     isSlow: true,
     audit: ({ task }) => ({ action: 'task.retry', subject: task }),

@@ -26,6 +26,7 @@ import { orderRequestSchema, orderSchema, ordersSchema } from './views/order-vie
 import { switchesSchema, switchRequestSchema } from './views/switch-view.ts'
 import {
   cancelOptionsSchema,
+  changedRetrySchema,
   type LogEvent,
   logEventSchema,
   logRequestSchema,
@@ -103,6 +104,15 @@ const TASK_CALLS = {
     route: 'POST /v1/tasks/:id/retry',
     roles: SUBMITTING_ROLES,
     input: retryRequestSchema,
+    output: taskSchema,
+    isSlow: true,
+    audit: (id) => ({ action: 'task.retry', subject: id }),
+  }),
+  /** The same with other options. It has a route of its own, because an older node would ignore them. */
+  retryChanged: defineCall({
+    route: 'POST /v1/tasks/:id/retry-changed',
+    roles: SUBMITTING_ROLES,
+    input: changedRetrySchema,
     output: taskSchema,
     isSlow: true,
     audit: (id) => ({ action: 'task.retry', subject: id }),

@@ -81,6 +81,7 @@ export {
   type UnqueriedNode,
 } from './views/task-list-view.ts'
 export {
+  changedRetrySchema,
   type DownloadStateView,
   type ExcludedPathView,
   type FileTransferProgress,
@@ -88,6 +89,7 @@ export {
   type LogRequest,
   logEventSchema,
   logRequestSchema,
+  type RetryChanges,
   type RetryRequest,
   type RunEvent,
   type RunRequest,

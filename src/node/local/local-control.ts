@@ -36,6 +36,7 @@ import type {
   CancelOptions,
   LogEvent,
   LogRequest,
+  RetryRequest,
   RunEvent,
   RunRequest,
   TaskDetailView,
@@ -46,6 +47,7 @@ import { buildLocalGpuView, buildMeshGpuViews } from '../devices/gpu-views.ts'
 import type { GpuManager } from '../devices/gpus.ts'
 import { buildWithheldGpuView } from '../devices/withheld-devices.ts'
 import type { EventLog } from '../events/event-log.ts'
+import { defaultTaskNameOf } from '../events/task-facts.ts'
 import type { EnrolmentService } from '../joining/enrolment.ts'
 import type { WordInviteServer } from '../joining/shown-invite.ts'
 import { createNoSuchNodeError, type MemberRegistry } from '../members/member-registry.ts'
@@ -58,11 +60,13 @@ import type { SwitchControl } from '../policy/switch-control.ts'
 import type { KillSwitches } from '../policy/switches.ts'
 import { addRunningMembers, countArrayMembers } from '../submitter/array-members.ts'
 import { cancelAndWait } from '../submitter/cancelling.ts'
+import { listDependents } from '../submitter/dependencies.ts'
 import { buildExplanationView, describeTaskState } from '../submitter/explaining.ts'
 import { buildGroupTaskFields, validateGroupRequest } from '../submitter/group-request.ts'
 import { buildBatchTaskFields, checkRestartRequest } from '../submitter/new-task.ts'
 import { checkRequestedNode, resolveFallbackPolicy } from '../submitter/placing.ts'
-import { buildRetryRequest, findRetriedDependencies } from '../submitter/repeated-task.ts'
+import { buildRetryRequest, findRetriedDependencies, followSuccessors } from '../submitter/repeated-task.ts'
+import { applyRetryChanges } from '../submitter/retry-changes.ts'
 import { steerTask } from '../submitter/steering.ts'
 import type { Submission } from '../submitter/submission.ts'
 import { describeSubmitterDependence, waitForTaskStart } from '../submitter/task-dependence.ts'
@@ -72,6 +76,7 @@ import type { TaskSecretStore } from '../submitter/task-secrets.ts'
 import { NO_SECRETS, storeSecretsAndSubmit } from '../submitter/task-secrets.ts'
 import { buildTaskDetailView, buildTaskView } from '../submitter/task-views.ts'
 import { buildTaskWork } from '../submitter/task-work.ts'
+import type { TaskOption } from '../task-options/index.ts'
 import type { Scheduler } from '../transport/ports.ts'
 import { executionIdOf } from '../worker/execution-spec.ts'
 import { SecretRestorer } from '../worker/secret-placeholders.ts'
@@ -153,6 +158,7 @@ interface LocalControlInit {
   readonly config: NodeConfig
   readonly clock: Clock
   readonly self: { readonly peerId: PeerId; readonly nodeId: NodeId; readonly scopeId: ScopeId }
+  readonly taskOptions: readonly TaskOption[]
   readonly version: string
   readonly dataDir: string
   readonly listening: { warnings(): readonly CodedError[] }
@@ -327,8 +333,20 @@ export class CoreControlHandlers implements CoreHandlers {
     const { node, config, scheduler } = this.init
     const submission = this.submission(id)
     if (submission.isEnded) throw new CodedError('task.ended', { taskId: id })
+    const dependents = listDependents(
+      id,
+      node.submitter.unfinished().map(({ task }) => task.record),
+    )
     await cancelAndWait({ ...config, scheduler, tasks: node.submitter }, submission, options)
-    return buildTaskView(submission.task.record)
+    const view = buildTaskView(submission.task.record)
+    if (dependents.length === 0 || view.state === 'completed') return view
+    return {
+      ...view,
+      dependents: dependents.map(({ taskId, name, work }) => ({
+        taskId,
+        name: name ?? defaultTaskNameOf(work),
+      })),
+    }
   }
 
   readonly steer: CoreHandlers['steer'] = async (id, request) => {
@@ -544,9 +562,11 @@ export class CoreControlHandlers implements CoreHandlers {
   async submit(given: RunRequest): Promise<TaskView> {
     const { hooks, submitter } = this.init.node
     const asked = await this.prepared(given)
-    const tasks = asked.retryOf ? [...submitter.records(), ...(hooks.one('handedTasks')?.() ?? [])] : []
-    const after = findRetriedDependencies(asked, tasks)
-    const request = after.length === 0 ? asked : { ...asked, after }
+    const tasks =
+      (asked.retryOf ?? asked.after) ? [...submitter.records(), ...(hooks.one('handedTasks')?.() ?? [])] : []
+    const after = asked.after ? [] : findRetriedDependencies(asked, tasks)
+    const all = followSuccessors(asked.after ?? after, tasks)
+    const request = { ...asked, after: all.length === 0 ? undefined : all }
     const handed = await hooks.one('handOver')?.(request)
     const task =
       typeof handed === 'object'
@@ -583,9 +603,17 @@ export class CoreControlHandlers implements CoreHandlers {
     }
   }
 
-  readonly retry: CoreHandlers['retry'] = async (id, request) => {
+  readonly retryChanged: CoreHandlers['retryChanged'] = (id, request) => this.retry(id, request)
+
+  readonly retry = async (id: TaskId, request: RetryRequest): Promise<TaskView> => {
     const { task, resultDownload } = this.submission(id)
-    const repeated = buildRetryRequest(task.record, request)
+    const { node, taskOptions } = this.init
+    const repeated = applyRetryChanges(
+      taskOptions,
+      buildRetryRequest(task.record, request, node.submitter),
+      request.changes,
+    )
+    if (repeated.replaces) return this.submit(repeated)
     await resultDownload.getServerFiles()
     await resultDownload.checkpoints(true)
     if (await resumesWithLeftFiles(buildTaskView(task.record), resultDownload.listCheckpoints))

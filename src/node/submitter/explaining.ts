@@ -67,7 +67,7 @@ function describeState(record: TaskRecord): string {
         return `was stopped, and the next request for ${record.model} starts it again`
       return record.replacedBy === undefined
         ? 'was cancelled by its owner'
-        : `was replaced by ${record.demand.session === undefined ? `task ${record.replacedBy}` : 'a newer task of its session'}`
+        : `was replaced by ${record.demand.session === undefined || record.successor ? `task ${record.replacedBy}` : 'a newer task of its session'}`
     default:
       return unreachable(state)
   }

@@ -1,7 +1,13 @@
 /** Builds the task for one member of an array. */
 
 import { LIMITS, type NodeId, present } from '../../base/index.ts'
-import { expandPlaceholders, hasPlaceholder } from '../../base/values/index.ts'
+import {
+  expandGridNames,
+  expandPlaceholders,
+  GRID_VARIABLE,
+  hasPlaceholder,
+  splitGridLine,
+} from '../../base/values/index.ts'
 import {
   arrayIndexAt,
   type Command,
@@ -25,11 +31,7 @@ export function buildArrayMemberTask(
   const array = present(whole.array, 'the members of an array')
   const index = arrayIndexAt(array, position)
   const machine = array.machines?.[index - 1]
-  const command = withArrayLine(
-    present(commandOf(whole.work), 'the command of an array'),
-    array.lines?.[index - 1],
-    index,
-  )
+  const command = withArrayLine(present(commandOf(whole.work), 'the command of an array'), array, index)
   const isShare = isFiller === true && demand.resources?.cores !== 1
   const suffix = `[${machine ?? index}]`
   return {
@@ -43,6 +45,8 @@ export function buildArrayMemberTask(
     demand: array.atOnce === undefined && demand.noWait ? { ...demand, noWait: undefined } : demand,
     ...(machine !== undefined && { on: machine, ...resolveFallbackPolicy({ on: machine }, self) }),
     ...(whole.isHeld && { isHeld: true }),
+    // Only the members that would have been waiting have a place to keep.
+    ...(position < (array.atOnce ?? 1) && whole.placeUnixMs && { placeUnixMs: whole.placeUnixMs }),
     ...(isFiller && { isFiller }),
     ...(whole.keeper && { keeper: whole.keeper }),
     folder: whole.folder && {
@@ -67,13 +71,20 @@ export function buildArrayMemberTask(
   }
 }
 
-/** Substitutes the array member's input line, or its lines that are joined by NUL, into the command. Without a placeholder, appends it as the last argument, like `xargs`. */
+/** Substitutes the array member's values, its input line, or its lines that are joined by NUL, into the command. Without a placeholder, appends a line as the last argument, like `xargs`. */
 export function withArrayLine<Whole extends Pick<Command, 'env'> & { readonly argv: readonly string[] }>(
   command: Whole,
-  line: string | undefined,
+  array: Pick<NonNullable<TaskRecord['array']>, 'lines' | 'columns'> | undefined,
   index: number,
 ): Whole {
+  const line = array?.lines?.[index - 1]
   if (line === undefined) return command
+  if (array?.columns !== undefined) {
+    const values = splitGridLine(array.columns, line)
+    const env = Object.entries(command.env).map(([name, value]) => [name, expandGridNames(value, values)])
+    const argv = command.argv.map((word) => expandGridNames(word, values))
+    return { ...command, argv, env: { ...Object.fromEntries(env), [GRID_VARIABLE]: JSON.stringify(values) } }
+  }
   const lines = line.split('\0')
   const argv = command.argv.some(hasPlaceholder)
     ? command.argv.flatMap((word) =>

@@ -38,6 +38,7 @@ export function checkRestartRequest(request: RunRequest): void {
   const [option] =
     Object.entries({
       '--everywhere': array?.machines !== undefined,
+      '--grid': array?.columns !== undefined,
       '--each': array?.lines !== undefined,
       '--array': array !== undefined,
       '--machines': machines !== undefined,

@@ -585,13 +585,13 @@ export class PlacementQueue {
   }
 
   private waitingOf(record: TaskRecord): TaskAwaitingPlacement {
-    const { taskId, createdUnixMs } = record
+    const { taskId, createdUnixMs, placeUnixMs = createdUnixMs } = record
     const refusals = [...(this.refusals.get(taskId) ?? [])].filter((one) => this.isInForce(one))
     return {
       task: this.taskOf(record),
       priority: readTaskPriority(record),
       session: readShare(record),
-      waitedMs: this.init.clock.wall() - createdUnixMs,
+      waitedMs: this.init.clock.wall() - placeUnixMs,
       exclude: new Set([...refusals.map(([peer]) => peer), ...this.avoided.listWithoutContainer(record)]),
     }
   }

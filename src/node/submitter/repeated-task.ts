@@ -1,9 +1,17 @@
-/** `populi retry`: the request for a new task with the command and options of one that has ended. */
-import { CodedError, LAUNCHER_TOKEN_VARIABLE, pickLauncherFields, serverKeyOf } from '../../base/index.ts'
+/** `populi retry`: the request for a new task with the command and options of one that has ended, or that still waits. */
+import {
+  CodedError,
+  LAUNCHER_TOKEN_VARIABLE,
+  pickLauncherFields,
+  serverKeyOf,
+  type TaskId,
+} from '../../base/index.ts'
 import { collapseToRanges, expandRanges } from '../../base/values/index.ts'
 import {
   type Command,
   commandOf,
+  deriveMemberTaskId,
+  isPastPlacement,
   listIncompleteIndices,
   pickArrayRequest,
   type TaskRecord,
@@ -11,22 +19,53 @@ import {
 } from '../../task/index.ts'
 import type { RetryRequest, RunRequest, TaskView } from '../control/views/task-view.ts'
 
+interface Tasks {
+  get(id: TaskId): { readonly task: { readonly record: TaskRecord } } | undefined
+}
+
+/** Whether a task waits, and nothing of it has run or may run yet. */
+export function isReplaceable(record: TaskRecord, tasks: Tasks): boolean {
+  const waits = (one: TaskRecord | undefined): boolean =>
+    one === undefined ||
+    !(isPastPlacement(one) || one.starts > 0 || one.cancelRequested || one.attempt?.mayExecute)
+  const { open = [], next = 0 } = record.array ?? {}
+  const members = open.map((position) => tasks.get(deriveMemberTaskId(record.taskId, position))?.task.record)
+  return record.partOf === undefined && next === open.length && [record, ...members].every(waits)
+}
+
+/** The tasks in `--after`, with those that have replaced them while they waited. */
+export function followSuccessors(
+  after: NonNullable<RunRequest['after']>,
+  tasks: readonly Pick<TaskView, 'taskId' | 'successor'>[],
+): NonNullable<RunRequest['after']> {
+  const successors = new Map(
+    tasks.flatMap(({ taskId, successor }) => (successor ? [[taskId, successor] as const] : [])),
+  )
+  return after.map((one) => {
+    const chain = new Set([one.taskId])
+    for (const id of chain) chain.add(successors.get(id) ?? id)
+    return { ...one, taskId: [...chain].at(-1) ?? one.taskId }
+  })
+}
+
 /**
- * Builds a request that repeats a finished task. Omits the deadline and dependencies, since a past deadline or failed dependency would
- * end the new task too.
+ * Builds a request that repeats a task. Unless that still waits, it omits the deadline and dependencies, since a past deadline or failed
+ * dependency would end the new task too.
  * @throws CodedError `task.no_retry`
  */
 export function buildRetryRequest(
   record: TaskRecord,
-  { onlyFailed, replaces, secretValues }: RetryRequest,
+  { onlyFailed, replaces, replacesWaiting, secretValues }: RetryRequest,
+  tasks: Tasks,
 ): RunRequest {
   const { taskId, array, group, name, on, demand, retries, folder } = record
   const fallback = record.mayBind === true && record.fallback !== 'wait' ? undefined : record.fallback
   const refused = (why: string): CodedError => new CodedError('task.no_retry', { taskId, why })
   const command = commandOf(record.work)
   if (command === undefined) throw refused('it is a call of a function')
-  const isReplaced = replaces === true && serverKeyOf(demand.resources) !== undefined
-  const blocker = isReplaced ? undefined : blockerOf(record, command)
+  const isWaiting = replacesWaiting === true && isReplaceable(record, tasks)
+  const isReplaced = (replaces === true || isWaiting) && serverKeyOf(demand.resources) !== undefined
+  const blocker = isReplaced ? undefined : blockerOf(record, command, isWaiting)
   if (blocker !== undefined) throw refused(blocker)
   if (onlyFailed && record.state === 'completed') throw refused('it has completed')
   const { argv, cwd, env, timeout_ms: timeoutMs, files, environment } = command
@@ -45,7 +84,9 @@ export function buildRetryRequest(
     ...(environment && { environment }),
     ...(Object.keys(secrets).length > 0 && { secrets, secretValues }),
     ...pickLauncherFields(group),
-    keeper: isReplaced && record.endedUnixMs === undefined ? 'here' : record.keeper,
+    ...(isWaiting &&
+      !isReplaced && { replaces: taskId, after: record.after, deadlineUnixMs: record.deadlineUnixMs }),
+    keeper: (isReplaced || isWaiting) && record.endedUnixMs === undefined ? 'here' : record.keeper,
     ...(group && { machines: group.size, on: group.on?.join(',') }),
     ...(record.typedOn && { typedOn: record.typedOn }),
     ...(files?.owner && { copyOf: { owner: files.owner, workspace: files.workspace } }),
@@ -56,7 +97,8 @@ export function buildRetryRequest(
     array: array && {
       ...pickArrayRequest(array),
       indices: collapseToRanges(onlyFailed ? listIncompleteIndices(array) : expandRanges(array.indices)),
-      ...(array.lines?.[0]?.includes('\0') && { maxArgs: array.lines[0].split('\0').length }),
+      ...(!array.columns &&
+        array.lines?.[0]?.includes('\0') && { maxArgs: array.lines[0].split('\0').length }),
     },
     folder: folder && {
       path: folder.path,
@@ -94,10 +136,12 @@ export function findRetriedDependencies(
 }
 
 function blockerOf(
-  { endedUnixMs, schedule, inputRead = 0 }: TaskRecord,
+  { endedUnixMs, partOf, schedule, inputRead = 0 }: TaskRecord,
   { group, terminal, inside }: Command,
+  isWaiting: boolean,
 ): string | undefined {
-  if (endedUnixMs === undefined) return 'it has not ended'
+  if (endedUnixMs === undefined && !isWaiting)
+    return partOf ? `it has not ended, and only its array ${partOf} can be replaced` : 'it has not ended'
   if (schedule !== undefined)
     return `it is a run of a schedule, which \`populi schedule run ${schedule.name}\` repeats`
   if (group !== undefined)

@@ -8,6 +8,7 @@ import {
   present,
   type Receipt,
   type TaskId,
+  type TaskRanges,
 } from '../../base/index.ts'
 import type {
   BindDecision,
@@ -67,6 +68,8 @@ export interface ResultDownloadService {
   listCheckpoints(folder: string, taskId: string): Promise<readonly string[]>
   /** Rescans the folder of a task that is not running, so that its current content is uploaded. @throws CodedError */
   rescan(record: TaskRecord): Promise<FolderGitState>
+  /** Lets a waiting task have the results of further tasks, as if `--after` had named them. @throws CodedError */
+  addDependencies(record: TaskRecord, ranges: TaskRanges): Promise<void>
   /** Called when the task has ended, so that the snapshot of its folder can be released. */
   ended(record: TaskRecord): void
   /** Deletes the result files on the worker. @throws CodedError */
@@ -168,6 +171,7 @@ export const NO_RESULT_DOWNLOADS: ResultDownloadService = {
   dropServerData: async () => undefined,
   release: () => undefined,
   later: () => undefined,
+  addDependencies: async () => undefined,
   rescan: async () => undefined,
   forget: () => undefined,
 }

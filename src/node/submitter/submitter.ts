@@ -36,6 +36,7 @@ import {
 import type { RunRequest } from '../control/views/task-view.ts'
 import type { RoleChecker } from '../roles/rights.ts'
 import { TaskArrayDriver } from './array-members.ts'
+import { followDependency } from './dependencies.ts'
 import { EndedTasks } from './ended-tasks.ts'
 import { createRankOutputReader } from './group-output.ts'
 import { buildGroupTaskFields } from './group-request.ts'
@@ -44,8 +45,9 @@ import { lateOutputLogKey } from './late-output.ts'
 import { LeaseReleaseBatcher } from './lease-returns.ts'
 import { ArrayMemberOutput, hasMemberOutput, parseArrayIdFromLogKey } from './member-output.ts'
 import { buildBatchTaskFields, type NewTask } from './new-task.ts'
+import { isReplaceable } from './repeated-task.ts'
 import { Submission, type SubmissionContext } from './submission.ts'
-import { PEER_CONNECT_GRACE_MS, type SubmitterContext } from './submitter-context.ts'
+import { PEER_CONNECT_GRACE_MS } from './submitter-context.ts'
 import type { TaskIdGenerator } from './task-ids.ts'
 import { isBackgroundPool, type TaskPool, TaskPools } from './task-pools.ts'
 import type { RunEventListener } from './task-reader.ts'
@@ -140,6 +142,8 @@ export class Submitter {
       if (hasTerminal(record.work)) submission.endUnseen()
     }
     for (const key of logs) if (this.submissions.has(parseArrayIdFromLogKey(key) as TaskId)) logs.delete(key)
+    // The node may have stopped between writing a successor and the end of the task that it replaces.
+    for (const { taskId, replaces } of records) if (replaces) this.makeWayForSuccessor(replaces, taskId)
     // Waiting tasks are placed in the order in which they resume, and a GPU may have become free meanwhile.
     const byPriority = this.unfinished().toSorted(
       (one, other) => readTaskPriority(other.task.record) - readTaskPriority(one.task.record),
@@ -162,6 +166,7 @@ export class Submitter {
     const { on, demand = {}, attached = true, fallback = 'local', traceparent, deadlineUnixMs } = request
     const { name, names, folder, mayBind, typedOn, model } = request
     this.checkSessionGpus(request)
+    const inherited = request.replaces && this.describeSuccessor(request.replaces)
     const work = buildTaskWork(request)
     const batch = buildBatchTaskFields(request)
     const replaced = this.listServersWithKey(serverKeyOf(demand.resources))
@@ -176,6 +181,7 @@ export class Submitter {
         ...(typedOn ? { typedOn } : request.keeper && { keeper: 'here' as const }),
         ...(model && { model }),
         ...batch,
+        ...inherited,
         ...(replaced.length > 0 && { after }),
         ...buildGroupTaskFields(request),
         folder: folder && {
@@ -196,6 +202,27 @@ export class Submitter {
         older.handle({ type: 'cancel-requested', replacedBy: submission.task.taskId }),
       )
     return submission
+  }
+
+  /** @throws CodedError `task.no_retry` */
+  private describeSuccessor(replaces: TaskId): Pick<NewTask, 'replaces' | 'placeUnixMs' | 'isHeld'> {
+    const { record } = this.find(replaces).task
+    if (!isReplaceable(record, this))
+      throw new CodedError('task.no_retry', { taskId: replaces, why: 'it has begun or ended meanwhile' })
+    return {
+      replaces,
+      placeUnixMs: record.placeUnixMs ?? record.createdUnixMs,
+      ...(record.isHeld && { isHeld: true }),
+    }
+  }
+
+  /** Ends a waiting task at once, with its members, so that none is placed beside its successor. */
+  private makeWayForSuccessor(replaced: TaskId, successor: TaskId): void {
+    const old = this.open.get(replaced)
+    if (old === undefined || old.task.record.successor !== undefined) return
+    old.handle({ type: 'succeeded-by', successor })
+    for (const member of this.membersOf(replaced))
+      member.handle({ type: 'cancel-requested', replacedBy: successor })
   }
 
   /** The unfinished tasks of a server. */
@@ -245,6 +272,7 @@ export class Submitter {
     if (runsInSessionOrder(record)) this.makeWayFor(record)
     const submission = this.adopt(record, reader)
     submission.handle({ type: 'submitted' })
+    if (record.replaces) this.makeWayForSuccessor(record.replaces, record.taskId)
     if (isAwaiting || task.group !== undefined)
       void submission.accepted.then(() => this.awaitOthers(submission))
     return submission
@@ -498,49 +526,3 @@ export class Submitter {
 
 const isOfArray = ({ partOf, work }: Pick<NewTask, 'partOf' | 'work'>): boolean =>
   partOf !== undefined && !isGroupRankWork(work)
-
-type Dependency = NonNullable<TaskRecord['after']>[number]
-
-/** Waits for one `--after` dependency and reports its outcome to the dependent task. */
-async function followDependency(
-  context: SubmitterContext,
-  later: Submission,
-  dependency: Dependency,
-  tasks: Submitter,
-): Promise<void> {
-  const { taskId } = dependency
-  const earlier = tasks.get(taskId)
-  const failure =
-    earlier === undefined
-      ? `task ${taskId} is not known any more`
-      : await failureOf(context, later, dependency, earlier, tasks)
-  later.handle({ type: 'dependency-ended', taskId, failure })
-}
-
-async function failureOf(
-  { resultDownloads }: SubmitterContext,
-  later: Submission,
-  { taskId, anyEnd }: Dependency,
-  earlier: Submission,
-  tasks: Submitter,
-): Promise<string | undefined> {
-  await earlier.ended
-  const { state } = earlier.task.record
-  if (state !== 'completed' && !anyEnd)
-    return `task ${taskId} ${state === 'failed' ? 'has failed' : 'was cancelled'}`
-  // Wait for the dependency's result download, because the dependent task usually needs those files.
-  await earlier.home()
-  const { folder } = later.task.record
-  for (const { resultDownload, task } of [earlier, ...tasks.membersOf(taskId)]) {
-    if (task.record.folder?.home?.state === 'kept' && task.record.folder.path === folder?.path)
-      await resultDownload.try(true)
-    while (resultDownload.isExpected && !later.isEnded)
-      await new Promise<void>((resolve) => resultDownloads().later(resolve))
-  }
-  try {
-    if (!later.isEnded && folder?.followsChanges === true) await later.rescan()
-    return undefined
-  } catch (thrown) {
-    return `its folder cannot be uploaded after task ${taskId}: ${toCodedError(thrown).message}`
-  }
-}

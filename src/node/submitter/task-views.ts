@@ -1,4 +1,5 @@
 import { isServer, pickLauncherFields, serverKeyOf } from '../../base/index.ts'
+import { readGridValues } from '../../base/values/index.ts'
 import {
   attemptLabel,
   cancelLatencyMs,
@@ -24,6 +25,7 @@ export function buildTaskView(record: TaskRecord): TaskView {
   const { attempt, outcome, partOf, typedOn, array } = record
   const usage = array?.usage ?? outcome?.usage
   const secrets = commandOf(record.work)?.secrets
+  const values = readGridValues(commandOf(record.work)?.env)
   const hold = record.state === 'queued' ? describeTaskHold(record) : undefined
   return {
     taskId: record.taskId,
@@ -31,6 +33,8 @@ export function buildTaskView(record: TaskRecord): TaskView {
     ...(record.name === undefined ? {} : { name: record.name }),
     ...(partOf && { partOf }),
     ...(typedOn && { typedOn }),
+    ...(values && { values }),
+    ...(record.successor && { successor: record.successor }),
     ...(record.retryOf && { retryOf: record.retryOf }),
     ...(array && { array: countArrayMembersByState(array) }),
     ...(record.schedule && { schedule: record.schedule.name }),

@@ -6,6 +6,7 @@ import type { TaskOption } from './task-option.ts'
 export {
   type ArrayIndices,
   type Dependencies,
+  type GridAxis,
   parseSecretName,
   SESSION_NAME_KIND,
   TASK_NAME_KIND,
@@ -28,4 +29,5 @@ export const allTaskOptions = (features: readonly TaskOptionsProvider[]): readon
   ...CORE_TASK_OPTIONS,
   ...features.flatMap(({ taskOptions = [] }) => taskOptions),
 ]
+export { checkGrid, preparePerLineCommand } from './array-commands.ts'
 export { readOptionField } from './task-option.ts'

@@ -3,6 +3,7 @@
 import { checkLimit, GPU_KIND_CHOICES, IMAGE_NAME_PATTERN, invalidInput, LIMITS } from '../../base/index.ts'
 import {
   choiceKind,
+  GRID_NAME_PATTERN,
   type IntegerRanges,
   integerKind,
   integerRangesKind,
@@ -106,6 +107,34 @@ export const parseSecrets = (text: string, before: readonly string[] = []): read
 export function parseEachOption(file: string, before: string | undefined): string {
   if (before === undefined) return file
   throw invalidInput('--each', file, 'one list; `cat A B | populi submit --each -` joins two')
+}
+
+export interface GridAxis {
+  readonly name: string
+  readonly values: readonly string[]
+}
+
+export function parseGridOption(text: string, before: readonly GridAxis[] = []): readonly GridAxis[] {
+  const [, name = '', list = ''] = /^\s*([^=\s]*)\s*=(.*)$/s.exec(text) ?? []
+  const values = splitAtCommas(list).map((value) => value.trim())
+  if (!GRID_NAME_PATTERN.test(name) || values.includes(''))
+    throw invalidInput('--grid', text, 'a name and its values, none of them empty, such as lr=0.1,0.01')
+  if (before.some((one) => one.name === name))
+    throw invalidInput('--grid', text, 'each name once, with all its values')
+  return [...before, { name, values }]
+}
+
+/** A comma in brackets, or after a backslash, is part of its value. */
+function splitAtCommas(list: string): string[] {
+  const values = ['']
+  let depth = 0
+  for (const [piece] of list.matchAll(/\\,|./gs)) {
+    if ('([{'.includes(piece)) depth++
+    if (')]}'.includes(piece)) depth = Math.max(0, depth - 1)
+    if (piece === ',' && depth === 0) values.push('')
+    else values[values.length - 1] += piece === '\\,' ? ',' : piece
+  }
+  return values
 }
 
 export interface ArrayIndices {

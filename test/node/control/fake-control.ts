@@ -354,6 +354,7 @@ export class FakeControl implements NodeControl {
   variables: NodeControl['variables'] = () => notKnown('variables')
   compareRuns: NodeControl['compareRuns'] = () => notKnown('compareRuns')
   awaitedDatasets: NodeControl['awaitedDatasets'] = () => ({ names: [], isFetching: false })
+  retryChanged: NodeControl['retryChanged'] = () => notKnown('retryChanged')
   repeatRun: NodeControl['repeatRun'] = () => notKnown('repeatRun')
   receipt: NodeControl['receipt'] = () => notKnown('receipt')
 

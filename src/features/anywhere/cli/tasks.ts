@@ -23,7 +23,7 @@ import {
   stateColour,
 } from '../../../cli/render/index.ts'
 import type { TaskPage, TaskQuery, TaskState, TaskView } from '../../../node/control/index.ts'
-import { compareTasksNewestFirst, selectTaskPage } from '../listing.ts'
+import { compareTasksNewestFirst, nameWithValues, selectTaskPage } from '../listing.ts'
 import { ANYWHERE_CALLS } from '../spec.ts'
 import { ignoreUnknownCallError } from './find-task.ts'
 
@@ -188,7 +188,8 @@ function columns(now: number, tasks: readonly TaskView[], isMesh: boolean): read
     },
     {
       title: 'COMMAND',
-      cell: ({ name, argv }) => `${name === undefined ? '' : `${name}: `}${quoteForShell(argv)}`,
+      cell: (task) =>
+        `${task.name === undefined ? '' : `${nameWithValues(task)}: `}${quoteForShell(task.argv)}`,
     },
   ]
 }

@@ -22,6 +22,7 @@ import {
   rangesOfTask,
   serverKeyOf,
   type TaskId,
+  type TaskRanges,
   toCodedError,
   toWarnings,
 } from '../../../base/index.ts'
@@ -269,6 +270,10 @@ export class SubmitterFiles implements ResultDownloadService {
       startsAtOnce: true,
     })
     return git
+  }
+
+  async addDependencies({ taskId: task }: TaskRecord, ranges: TaskRanges): Promise<void> {
+    await this.init.client.call('addDependencies', { task, ranges })
   }
 
   ended({ taskId: task, partOf, folder }: TaskRecord): void {

@@ -86,6 +86,7 @@ export class FilesOperationRunner {
     doubtHost: ({ host }) => shortenIdleTimeoutForHost(host),
     scan: (request) => this.scan(request),
     edits: (request) => new Snapshots(this.store).edits(request),
+    addDependencies: ({ task, ranges }) => this.folders.addDependencies(task, ranges),
     reenter: (request) => this.copies.reenter(request),
     deleteServerCopy: (request) => this.kept.deleteServerCopy(request),
     deleteResults: (request) => this.kept.deleteResults(request),

@@ -561,6 +561,11 @@ export const FILES_PROCESS_OPERATIONS = {
   },
   /** Lists the stored folder copies and results. Each `id` is a directory name on disk. */
   kept: { request: z.strictObject({ clockSpans, caches }), result: keptSchema },
+  /** Adds tasks to the `after` of a snapshot. */
+  addDependencies: {
+    request: z.strictObject({ task: z.string(), ranges: z.array(z.array(z.number())) }),
+    result: z.null(),
+  },
   /** Refuses a folder that can be no data set. With `isWhole`, it also lists and describes it. */
   inspectDataset: {
     request: z.strictObject({ path: z.string(), isWhole: z.boolean() }),

@@ -521,6 +521,7 @@ export class HandOverStarter {
     const also = [...(folder?.also ?? []), ...(folder?.alsoIfThere ?? [])].map(inside)
     const offer = {
       ...names,
+      retryOf,
       request: {
         ...request,
         ...((request.secrets ?? folder) && {

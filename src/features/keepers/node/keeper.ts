@@ -133,7 +133,7 @@ export class Keeper {
       const record = submitter.get(taskId)?.task.record
       if (record === undefined || !this.isOf(from, record))
         throw new CodedError('task.only_history', { taskId })
-      return buildRetryRequest(record, asked)
+      return buildRetryRequest(record, asked, submitter)
     })
   }
 
@@ -191,7 +191,7 @@ export class Keeper {
 
   private async take(offer: HandOverOffer, owner: PeerId, deciding: Omit<Deciding, 'done'>): Promise<void> {
     const { rpc, blocker, submit, submitter, files, scheduler } = this.init
-    const { taskId, idempotencyKey, request } = offer
+    const { taskId, idempotencyKey, request, retryOf } = offer
     const why = blocker(owner)
     if (why !== undefined) throw new CodedError('keeper.unfit', { node: this.init.self, why })
     // A full queue refuses the task before its folder is uploaded.
@@ -201,6 +201,7 @@ export class Keeper {
       // Drop the secrets' sources, so that they are not looked up in this machine's store, where the same name may have another value.
       ...(request.secrets && { secrets: redactSecretSources(request.secrets) }),
       awaitsStart: false,
+      retryOf,
       names: { taskId, idempotencyKey },
       typedOn: rpc.nameOf(owner) as NodeId,
     }

@@ -24,6 +24,7 @@ export const handOverOfferSchema = z.object({
   idempotencyKey: word,
   /** `request.folder.path` holds only the basename of the folder. */
   request: runRequestSchema,
+  retryOf: optional(taskId),
   /** Set if the task has a folder: the folder's id, and the paths of large earlier results that the task needs. `isSnapshot` requires the feature `snapshots`. */
   files: optional(z.object({ workspace: word, wanted: list(text), isSnapshot: optional(z.boolean()) })),
 })
@@ -94,7 +95,12 @@ export const GET_KEEPER_TASK_STATES = peerRequest('keeper.report', {
 /** Returns the run request for a retry. It contains environment variables, so only the machine that the task came from gets it. */
 export const GET_KEEPER_RETRY_REQUEST = peerRequest('keeper.repeat', {
   roles: ADMIN,
-  input: z.object({ taskId, onlyFailed: z.boolean(), replaces: z.boolean().optional() }),
+  input: z.object({
+    taskId,
+    onlyFailed: z.boolean(),
+    replaces: z.boolean().optional(),
+    replacesWaiting: z.boolean().optional(),
+  }),
   output: jsonBodyCodec(runRequestSchema),
 })
 

@@ -20,7 +20,13 @@ import {
   type RunRequest,
   type TaskView,
 } from '../../../node/control/index.ts'
-import { type Host, resumesWithLeftFiles, sleep, withArrayLine } from '../../../node/index.ts'
+import {
+  applyRetryChanges,
+  type Host,
+  resumesWithLeftFiles,
+  sleep,
+  withArrayLine,
+} from '../../../node/index.ts'
 import type { TaskLookupService } from '../../anywhere/index.ts'
 import { FILES_CALLS } from '../../files/spec.ts'
 import type { KeeperResultDownloader } from './downloads.ts'
@@ -42,6 +48,7 @@ const WITH_FOLDER: readonly string[] = [
   CORE_CALLS.task,
   CORE_CALLS.wait,
   CORE_CALLS.retry,
+  CORE_CALLS.retryChanged,
   FILES_CALLS.results,
 ].map(({ route }) => route)
 /** Whether the request is for the task's own output. That of earlier attempts, array members and ranks exists only on the keeper. */
@@ -103,6 +110,7 @@ export class KeeperTaskCallProxy {
           return this.toLocalView(id, view)
         })
       case CORE_CALLS.retry.route:
+      case CORE_CALLS.retryChanged.route:
         return this.retry(id, entry, args[1] as RetryRequest)
       case FILES_CALLS.results.route:
         return this.forward(call, args).then((view) => this.withResults(id, view))
@@ -238,13 +246,15 @@ export class KeeperTaskCallProxy {
   private async retry(
     id: TaskId,
     entry: HandOverRecord,
-    { onlyFailed, replaces, secretValues }: RetryRequest,
+    { changes, secretValues, ...asked }: RetryRequest,
   ): Promise<TaskView> {
     const { host, downloads } = this.init
     const { keeper, folder } = entry
     const isThere = describeKeeperCandidate(host, keeper.peer).isThere
-    const isReplaced = replaces === true && entry.task.server !== undefined && entry.state !== 'over'
-    const repeated = await this.fetchRetryRequest(id, entry, onlyFailed, replaces)
+    const repeated = await this.fetchRetryRequest(id, entry, asked)
+    const isWaiting = repeated.replaces === id
+    const isReplaced =
+      isWaiting || (entry.task.server !== undefined && entry.state !== 'over' && repeated.keeper === 'here')
     const continues =
       (isServer(repeated.demand?.resources) && entry.task.server === undefined) ||
       (await resumesWithLeftFiles(
@@ -258,6 +268,8 @@ export class KeeperTaskCallProxy {
       ...this.matchStoredRequest(repeated, id, folder?.path),
       after: undefined,
       deadlineUnixMs: undefined,
+      replaces: undefined,
+      ...(isWaiting && { replaces: id, after: repeated.after, deadlineUnixMs: repeated.deadlineUnixMs }),
       awaitsStart: false,
       ...(secretValues && { secretValues }),
       folderSeen: { after: entry.task.folder?.after },
@@ -265,7 +277,15 @@ export class KeeperTaskCallProxy {
       submittedAfter: id === entry.taskId ? (entry.submittedAfter ?? entry.request?.after) : undefined,
       keeper: isReplaced ? keeper.name : isThere ? entry.request?.keeper : undefined,
     }
-    return (await host.control.handlerOf(CORE_CALLS.submit)(request)) as TaskView
+    // `populi queue` has changed the priority only at the keeper.
+    const steered = isWaiting
+      ? { ...request, demand: { ...request.demand, priority: repeated.demand?.priority } }
+      : request
+    const made = await host.control.handlerOf(CORE_CALLS.submit)(
+      applyRetryChanges(host.taskOptions, steered, changes),
+    )
+    if (isWaiting) await this.init.handOvers.sync(keeper.peer)
+    return made as TaskView
   }
 
   /** If the files cannot be fetched, the command line says that the new task lacks them. */
@@ -290,9 +310,7 @@ export class KeeperTaskCallProxy {
     const member = Number(index[INDEX])
     const typed = [...handOvers.all(), this.findHandOver(taskId)]
       .flatMap((entry) => (entry?.request && entry.folder?.path === folder ? entry.request : []))
-      .map((request) =>
-        array ? request : withArrayLine(request, request.array?.lines?.[member - 1], member),
-      )
+      .map((request) => (array ? request : withArrayLine(request, request.array, member)))
       .filter((request) => serverKeyOf(request.demand?.resources) === serverKeyOf(repeated.demand?.resources))
       .findLast((request) => isDeepStrictEqual(commandOf(request), commandOf(repeated)))
     if (typed === undefined)
@@ -304,24 +322,25 @@ export class KeeperTaskCallProxy {
   private async fetchRetryRequest(
     id: TaskId,
     entry: HandOverRecord,
-    onlyFailed: boolean,
-    replaces: boolean | undefined,
+    asked: Omit<RetryRequest, 'changes' | 'secretValues'>,
   ): Promise<RunRequest> {
     const { keeper, task, state, request } = entry
-    const asTyped = state === 'over' && id === entry.taskId ? request : undefined
+    const asTyped =
+      state === 'over' && id === entry.taskId && request ? { ...request, replaces: undefined } : undefined
     // This machine ended the task without the keeper, so reuse the original request instead of asking the keeper.
     if (asTyped !== undefined && (task.source === 'note' || entry.isGivenUp)) return asTyped
     try {
       return await this.init.host.node.rpc.request(
         keeper.peer,
         GET_KEEPER_RETRY_REQUEST,
-        { taskId: id, onlyFailed, replaces },
+        { ...asked, taskId: id },
         TIMEOUT_MS,
       )
     } catch (thrown) {
       const { code } = toCodedError(thrown)
       const isAway = /^(net|operation)\./.test(code)
-      if (asTyped !== undefined && !onlyFailed && (isAway || code === 'task.only_history')) return asTyped
+      if (asTyped !== undefined && !asked.onlyFailed && (isAway || code === 'task.only_history'))
+        return asTyped
       throw isAway ? new CodedError('task.submitter_away', { taskId: id, submitter: keeper.name }) : thrown
     }
   }

@@ -3,8 +3,8 @@ import { CodedError, LIMITS, quoteForShell, toCodedError } from '../../../base/i
 import { addCommand, type Cli } from '../../../cli/index.ts'
 import { type Column, renderTable, stateColour } from '../../../cli/render/index.ts'
 import { CORE_CALLS, type TaskView } from '../../../node/control/index.ts'
-import { collectTasks } from '../../anywhere/index.ts'
-import { nameOfTask } from '../../anywhere/spec.ts'
+import { readSweep } from '../../anywhere/index.ts'
+import { ANYWHERE_CALLS, nameOfTask } from '../../anywhere/spec.ts'
 import { ARTIFACT_CALLS } from '../../artifacts/spec.ts'
 import { chooseMetric, readTaskCurves } from '../task-metrics.ts'
 
@@ -67,8 +67,7 @@ export function addBest(cli: Cli, program: Command): void {
 async function listMembers(cli: Cli, typed: string): Promise<readonly TaskView[]> {
   const task = await cli.client.task(await cli.task(typed))
   if (task.array === undefined) return [task]
-  const query = { partOf: task.taskId, mesh: task.submitter !== undefined }
-  return (await collectTasks(cli, query, LIMITS.historyTasksMax)).tasks.toReversed()
+  return (await readSweep(cli.clientOf({ ...CORE_CALLS, ...ANYWHERE_CALLS }), task)).members
 }
 
 async function readAll(cli: Cli, tasks: readonly TaskView[]) {

@@ -1,6 +1,9 @@
 import { realpathSync } from 'node:fs'
-import { tryOrUndefined } from '../../../base/index.ts'
+import { includesTask, rangesOfTask, tryOrUndefined } from '../../../base/index.ts'
 import { absolutePath, type CliFeature, checkNodeSupportsOptions } from '../../../cli/index.ts'
+import { CORE_CALLS } from '../../../node/control/index.ts'
+import { readMemberLabel, readSweep } from '../../anywhere/index.ts'
+import { ANYWHERE_CALLS } from '../../anywhere/spec.ts'
 import { RUN_CALLS } from '../spec.ts'
 
 export const findMaker: NonNullable<CliFeature['findMaker']> = async (cli, typed) => {
@@ -15,8 +18,20 @@ export const repeatWithSameCode: NonNullable<CliFeature['repeatWithSameCode']> =
   cli,
   task,
   readSecrets,
+  changes,
 ) => {
   const runs = cli.clientOf(RUN_CALLS)
   const { secrets } = await runs.variables({ task })
-  return await runs.repeatRun({ task, ...(await readSecrets(secrets)) })
+  return await runs.repeatRun({ task, changes, ...(await readSecrets(secrets)) })
+}
+
+export const listRetriedMembers: NonNullable<CliFeature['listRetriedMembers']> = async (cli, array) => {
+  const { tasks, members } = await readSweep(cli.clientOf({ ...CORE_CALLS, ...ANYWHERE_CALLS }), array)
+  const later = tasks
+    .slice(tasks.findIndex(({ taskId }) => taskId === array.taskId) + 1)
+    .flatMap(rangesOfTask)
+  return members
+    .filter(({ taskId, state }) => includesTask(later, taskId) && state !== 'failed' && state !== 'cancelled')
+    .map((one) => Number(readMemberLabel(one)))
+    .filter(Number.isInteger)
 }

@@ -20,7 +20,7 @@ export function create(host: Host): FeatureParts<typeof RUN_CALLS> {
         return { env, secrets }
       },
       compareRuns: ({ one, other }) => runs.compare(one, other),
-      repeatRun: ({ task, secretValues }) => runs.repeat(task, secretValues),
+      repeatRun: ({ task, secretValues, changes }) => runs.repeat(task, secretValues, changes),
     },
   }
 }

@@ -10,12 +10,19 @@ import {
 import { formatDuration } from '../../../base/values/index.ts'
 import {
   CORE_CALLS,
+  type RetryChanges,
   type RunRequest,
   runRequestSchema,
   type TaskDetailView,
   type TaskView,
 } from '../../../node/control/index.ts'
-import { buildRetryRequest, fromJson, type Host, withArrayLine } from '../../../node/index.ts'
+import {
+  applyRetryChanges,
+  buildRetryRequest,
+  fromJson,
+  type Host,
+  withArrayLine,
+} from '../../../node/index.ts'
 import { readOptionField } from '../../../node/task-options/index.ts'
 import { environmentsFeature } from '../../environments/index.ts'
 import type { FileTransfers } from '../../files/index.ts'
@@ -45,7 +52,7 @@ export class PastRuns {
     const { array, ...single } = whole
     if (stored.task === id || array === undefined) return whole
     const index = indexAt(array.indices, Number(id) - Number(stored.task) - 1)
-    const member = withArrayLine(single, array.lines?.[index - 1], index)
+    const member = withArrayLine(single, array, index)
     return {
       ...member,
       env: { ...member.env, POPULI_ARRAY_INDEX: String(index) },
@@ -105,13 +112,17 @@ export class PastRuns {
   }
 
   /** @throws CodedError `files.inputs_unknown`, `files.inputs_gone`, `task.no_retry` */
-  async repeat(id: TaskId, secretValues: RunRequest['secretValues']): Promise<TaskView> {
+  async repeat(
+    id: TaskId,
+    secretValues: RunRequest['secretValues'],
+    changes?: RetryChanges,
+  ): Promise<TaskView> {
     const { node, control, registry } = this.host
     const request = await this.readRequest(id)
     if (request?.folder === undefined) throw new CodedError('files.inputs_unknown', { taskId: id })
     if (request.terminal) throw new CodedError('task.no_retry', { taskId: id, why: 'it needs a terminal' })
     const record = node.submitter.get(id)?.task.record
-    if (record?.endedUnixMs !== undefined) buildRetryRequest(record, { onlyFailed: false })
+    if (record?.endedUnixMs !== undefined) buildRetryRequest(record, { onlyFailed: false }, node.submitter)
     // An older keeper would lay the results of other tasks over the inputs.
     const hasOldKeeper = registry
       .list()
@@ -120,6 +131,7 @@ export class PastRuns {
       ...request,
       ...(hasOldKeeper && { keeper: 'here' }),
       after: undefined,
+      replaces: undefined,
       deadlineUnixMs: undefined,
       traceparent: undefined,
       input: undefined,
@@ -129,7 +141,9 @@ export class PastRuns {
       retryOf: id,
       sameCodeAs: id,
     }
-    return (await control.handlerOf(CORE_CALLS.submit)(repeated)) as TaskView
+    return (await control.handlerOf(CORE_CALLS.submit)(
+      applyRetryChanges(this.host.taskOptions, repeated, changes),
+    )) as TaskView
   }
 
   /** Without a request, as for a task of version 0.4, only the view is known. */

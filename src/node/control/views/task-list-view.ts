@@ -29,6 +29,8 @@ export const taskQuerySchema = z.object({
   members: optional(z.enum(['folded', 'all'])),
   /** Only the members of this array or group. */
   partOf: optional(taskIdField),
+  /** Only tasks that repeat another. Nodes before version 0.6 ignore it. */
+  onlyRetries: optional(z.boolean()),
   /** The `next` cursor of the previous page. */
   before: optional(cursorSchema),
   limit: count.min(1).max(LIMITS.taskPageMax),

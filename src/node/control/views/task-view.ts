@@ -15,7 +15,7 @@ import {
   type TaskId,
   taskRequirementsSchema,
 } from '../../../base/index.ts'
-import { countNumbersInRanges } from '../../../base/values/index.ts'
+import { countNumbersInRanges, GRID_NAME_PATTERN } from '../../../base/values/index.ts'
 import {
   absent,
   count,
@@ -101,6 +101,8 @@ export const taskSchema = z.object({
   ...CLUSTER_LAUNCHER_FIELDS,
   /** The array or group that this task belongs to. */
   partOf: optional(taskIdField),
+  /** For a member of `--grid`, or its retry: its values, by name. */
+  values: optional(z.record(text, text).readonly()),
   /** For a task array: its member counts by state. `running` and `away` (bound to an unreachable machine) may be absent from lists. */
   array: optional(
     z.object({
@@ -128,6 +130,10 @@ export const taskSchema = z.object({
   isHeld: optional(z.boolean()),
   /** The task that `populi retry` has repeated with this one. */
   retryOf: optional(taskIdField),
+  /** The task that `populi retry` has put in the place of this one, while it waited. */
+  successor: optional(taskIdField),
+  /** In the reply to `cancel`: the tasks that are cancelled too, because they come after this one. */
+  dependents: optional(list(z.object({ taskId: taskIdField, name: text }))),
   /** In the reply to `retry`: the tasks that the new one comes after, which repeat those in the old one's `--after`. */
   afterRetries: optional(list(taskIdField)),
   /** Whether the task was submitted with `--restart always`. */
@@ -342,27 +348,29 @@ const indicesSchema = z
   .refine((ranges) => countNumbersInRanges(ranges) <= LIMITS.arrayMembersMax, 'has too many members')
   .readonly()
 
-const arraySchema = z
-  .object({
-    indices: indicesSchema,
-    /** How many array members may run at once. Absent: as many as free resources allow. */
-    atOnce: optional(count.min(1).max(LIMITS.arrayAtOnceMax)),
-    /** No further member starts once this many have ended without success. */
-    maxFailures: optional(count.min(1)),
-    /** The text that replaces `{}` in each array member's command. Array index 1 uses the first entry. */
-    lines: optional(z.array(z.string().min(1)).max(LIMITS.arrayMembersMax).readonly()),
-    /** With it, each of `lines` has up to this many lines of the user, separated by NUL. */
-    maxArgs: optional(count.min(1)),
-    /** The node that runs each array member. Array index 1 uses the first entry. */
-    machines: optional(z.array(nodeIdField).max(LIMITS.arrayAtOnceMax).readonly()),
-  })
-  .refine(
-    ({ indices, lines, machines }) =>
-      [lines, machines].every(
-        (all) => all === undefined || indices.every(([first, last]) => first >= 1 && last <= all.length),
-      ),
-    'has an index without a line or machine',
-  )
+const arrayFieldsSchema = z.object({
+  indices: indicesSchema,
+  /** How many array members may run at once. Absent: as many as free resources allow. */
+  atOnce: optional(count.min(1).max(LIMITS.arrayAtOnceMax)),
+  /** No further member starts once this many have ended without success. */
+  maxFailures: optional(count.min(1)),
+  /** The text that replaces `{}` in each array member's command. Array index 1 uses the first entry. */
+  lines: optional(z.array(z.string().min(1)).max(LIMITS.arrayMembersMax).readonly()),
+  /** The names of `--grid`. Each of `lines` then has their values, separated by NUL. */
+  columns: optional(z.array(text.regex(GRID_NAME_PATTERN)).min(1).readonly()),
+  /** With it, each of `lines` has up to this many lines of the user, separated by NUL. */
+  maxArgs: optional(count.min(1)),
+  /** The node that runs each array member. Array index 1 uses the first entry. */
+  machines: optional(z.array(nodeIdField).max(LIMITS.arrayAtOnceMax).readonly()),
+})
+
+const arraySchema = arrayFieldsSchema.refine(
+  ({ indices, lines, machines }) =>
+    [lines, machines].every(
+      (all) => all === undefined || indices.every(([first, last]) => first >= 1 && last <= all.length),
+    ),
+  'has an index without a line or machine',
+)
 
 export const runRequestSchema = z.object({
   /** The task's display name, which other machines can see. Defaults to the program's name. */
@@ -417,6 +425,8 @@ export const runRequestSchema = z.object({
       .readonly(),
   ),
   array: optional(arraySchema),
+  /** Set by `retry`: a waiting task, whose place and dependents the new one takes. It is refused if that has begun. */
+  replaces: optional(taskIdField),
   /** The caller will stream standard input through the separate `input` call. Only for `run`. */
   input: optional(z.boolean()),
   /** Runs the command in the folder and environment of another task. The value is `execution` from that task's detailed view. */
@@ -505,9 +515,25 @@ export type RunRequest = z.infer<typeof runRequestSchema> & {
 export const retryRequestSchema = z.object({
   onlyFailed: z.boolean(),
   replaces: optional(z.boolean()),
+  /** The task may be one that still waits, which the new one replaces. */
+  replacesWaiting: optional(z.boolean()),
   secretValues,
 })
-export type RetryRequest = z.infer<typeof retryRequestSchema>
+
+/** The options that were typed for a retry. An absent field stays as it was. */
+const retryChangesSchema = runRequestSchema.omit({ secretValues: true, replaces: true }).extend({
+  argv: optional(runRequestSchema.shape.argv),
+  array: optional(arrayFieldsSchema.partial()),
+  dropsEnvironment: optional(z.boolean()),
+  /** The numbers of members that are left out, because they were retried already. */
+  skips: optional(list(count)),
+})
+export type RetryChanges = z.infer<typeof retryChangesSchema>
+
+export const changedRetrySchema = retryRequestSchema.extend({ changes: retryChangesSchema })
+export type RetryRequest = z.infer<typeof retryRequestSchema> & {
+  readonly changes?: RetryChanges | undefined
+}
 
 /** `force`: end the task without waiting for its worker to confirm. `interrupt`: send SIGINT first, and give the command time to save its work. */
 export const cancelOptionsSchema = z.object({

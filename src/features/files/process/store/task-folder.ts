@@ -2,7 +2,7 @@
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { CodedError, LIMITS, MiB, type Notice } from '../../../../base/index.ts'
+import { CodedError, LIMITS, MiB, type Notice, type TaskRanges } from '../../../../base/index.ts'
 import {
   ancestorFoldersOf,
   buildUnignoreLine,
@@ -314,6 +314,19 @@ export class TaskFolders {
     cached.set(id, { folder, evictions: store.evictions })
     if (cached.size > LIMITS.cachedFoldersMax) this.forget(cached.keys().next().value ?? id)
     return folder
+  }
+
+  /** Only for a task that has not started: the revisions of its folder change. */
+  addDependencies(task: string, ranges: TaskRanges): null {
+    const tree = this.store.snapshotOf(task)
+    const { after } = tree.snapshot
+    const added = ranges.filter(([first]) => !after.some(([known]) => known === first)).map((one) => [...one])
+    this.store.sent.replace(task, {
+      ...tree,
+      snapshot: { ...tree.snapshot, after: [...after, ...added].slice(-LIMITS.resultsNeededTasksMax) },
+    })
+    this.forget(task)
+    return null
   }
 
   forget(task: string): void {
