@@ -23,7 +23,11 @@ import {
 } from './task-request.ts'
 import { addTaskVariables } from './variable-options.ts'
 
-export type RetryFlags = TaskFlags & { readonly after?: Dependencies; readonly environment?: string | false }
+export type RetryFlags = TaskFlags & {
+  readonly gpus?: number
+  readonly after?: Dependencies
+  readonly environment?: string | false
+}
 
 export interface TypedChanges {
   readonly changes?: RetryChanges | undefined
@@ -69,7 +73,8 @@ export async function readRetryChanges(
   const hasList = [flags.array, flags.each, flags.grid, flags.everywhere, flags.maxArgs].some(Boolean)
   const all = {
     ...flags,
-    // The other options are checked against those that the task has.
+    // The other options are checked against those that the task has, and `--min-vram` alone would mean one GPU.
+    ...(old.demand.resources?.gpus && flags.gpus === undefined && { gpus: old.demand.resources.gpus }),
     ...(old.demand.resources?.image !== undefined && { image: flags.image ?? old.demand.resources.image }),
     ...(old.folder &&
       isOwn && {

@@ -75,9 +75,9 @@ describe.runIf(hasTools)('2 real nodes', { timeout: 900_000 }, () => {
 
   it('a sweep whose worker shuts down resumes, and has the results of a local run', async () => {
     const [submit = '', follow = ''] = copyExample('sweep', 3)
-    const localReport = await user.out(`cp -r . ../local; cd ../local
-      seq 0 2 | xargs -P 3 -I {} env POPULI_ARRAY_INDEX={} python3 train.py >&2; python3 report.py; cat report.md`)
-    expect(localReport.match(/%/g)).toHaveLength(3)
+    const local = await user.out(`cp -r . ../local; cd ../local
+      printf '0.001\\n0.01\\n0.1\\n' | xargs -P 3 -n 1 python3 train.py | grep val_loss | sort`)
+    expect(local.match(/val_loss/g)).toHaveLength(3)
 
     await user.does(submit)
     await expect.poll(() => populi('logs', 'sweep[2]'), SLOW_START).toContain('step 400:')
@@ -86,25 +86,27 @@ describe.runIf(hasTools)('2 real nodes', { timeout: 900_000 }, () => {
 
     const output = await user.out(follow)
     expect(output).toContain('resuming after step 400')
-    expect(output).toContain(localReport)
-    await user.does('diff -r results ../local/results; diff <(ls checkpoints) <(ls ../local/checkpoints)')
+    for (const line of local.split('\n')) expect(output).toContain(line)
+    const { tasks } = JSON.parse(await user.out('populi best sweep --by val_loss --json'))
+    expect(tasks[0].value).toBe(Number(local.split(' ')[1]))
+    await user.does('diff <(ls checkpoints) <(ls ../local/checkpoints)')
   })
 
   it('the best member of two sweeps from deleted branches gives the same weights again', async () => {
     const [submit = '', , questions = ''] = copyExample('sweep', 3)
     const sweep = (branch: string, edit: string) =>
       user.out(`git checkout -qfb ${branch} main; sed -i '${edit}' train.py
-        id=$(${submit.split('\n')[0]?.replace('--files', '--files --keeper desk')}); populi wait -q $id; echo $id`)
+        id=$(${submit.split('\n')[0]?.replace('--name', '--keeper desk --name')}); populi wait -q $id; echo $id`)
     await user.does(
-      `printf 'checkpoints\nresults\nkept\n' > .gitignore; git init -qb main; git add .; git commit -qm first`,
+      `printf 'checkpoints\nkept\n' > .gitignore; git init -qb main; git add .; git commit -qm first`,
     )
     const first = await sweep('narrow', 's/64/16/g; s/^STEPS = .*/STEPS = 200/')
-    await user.does('mv checkpoints kept; rm -r results')
+    await user.does('mv checkpoints kept')
     const second = await sweep('short', 's/^STEPS = .*/STEPS = 300/')
     await user.does('git checkout -qf main; git branch -D narrow short')
 
     const answers = await user.out(`${questions}; populi wait -q last; populi diff ${first} ${second}`)
-    expect(answers).toMatch(/^LOSS.*branch +short.*GPU|GPU.*branch +short/s)
+    expect(answers).toMatch(/branch +short.*GPU|GPU.*branch +short/s)
     expect(answers).toMatch(/-STEPS = 300\n\+STEPS = 1000.*-STEPS = 200\n.*\+STEPS = 300/s)
     const [best] = JSON.parse(await user.out(`populi best ${first} --json`)).tasks
     const again = await user.out(

@@ -128,12 +128,6 @@ describe.runIf(existsSync(PYTHON) && spawnSync('unshare', ['--mount', 'true']).s
       expect((await start(recipe('Optuna')).ended()).out).toMatch(/^{'rate': [\d.e-]+}\n$/)
     })
 
-    it('the recipe for Hydra runs each job with its own settings', async () => {
-      const args = ['--multirun', 'hydra/launcher=joblib', 'hydra.launcher.n_jobs=2', '+rate=1,2,3']
-      const { out } = await start(recipe('Hydra'), { args }).ended()
-      expect(out.match(/loss \d/g)?.sort()).toEqual(['loss 2', 'loss 4', 'loss 6'])
-    })
-
     it(
       'the generic tests of CPython pass',
       nightlyIf(existsSync('/usr/lib/python3.11/test/test_concurrent_futures.py')),

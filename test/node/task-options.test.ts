@@ -109,6 +109,11 @@ const TASKS: Record<string, Record<string, Sample>> = {
     'keep-beside': [true, true, 'task.demand.resources.extra.keep_beside'],
     environment: ['venv', ANY_TEXT, 'worker.command.environment.packages'],
   },
+  grid: {
+    on: ON,
+    env: ['A={a}', '7', 'worker.command.env.A'],
+    grid: ['a=7', '{"a":"7"}', 'worker.command.env.POPULI_GRID'],
+  },
   everywhere: { label: ['big', ['big']], everywhere: [true, ['attic'], 'task.array.machines'] },
   group: {
     machines: ['2', 2, 'worker.command.group.members.length'],
@@ -198,7 +203,9 @@ const toFlags = (given: Given) =>
   given.map(([name, typed]) => (typed === true ? `--${name}` : `--${name}=${typed}`))
 const toToml = (given: Given) =>
   given
-    .map(([name, typed]) => (name === 'env' ? 'env.A = "1"\n' : `${name} = ${JSON.stringify(typed)}\n`))
+    .map(([name, typed]) =>
+      name === 'env' ? `env.A = "${`${typed}`.slice(2)}"\n` : `${name} = ${JSON.stringify(typed)}\n`,
+    )
     .join('')
 
 function makeFolder() {

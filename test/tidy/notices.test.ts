@@ -40,6 +40,7 @@ const TESTED_BY: Partial<Record<NoticeCode, readonly [file: string, expected: st
   'container.user': ['exec/containers/image-defaults', 'not as the image'],
   'container.setup_order': ['exec/containers/image-defaults', 'put `/entry` before'],
   'dataset.old_copy': ['e2e/datasets', 'is out of reach, so the command gets the data set'],
+  'task.dependents_cancelled': ['e2e/grids', 'cancelled too'],
   'environment.not_built': ['e2e/environments', 'could not build your Python environment'],
   'environment.incomplete': ['e2e/environments', 'lacks far'],
   'environment.no_gpu': ['e2e/environments', 'cannot use the GPU'],

@@ -1,6 +1,5 @@
-"""Trains one member of the sweep. Without a mesh: POPULI_ARRAY_INDEX=0 python3 train.py"""
+"""Trains one member of the sweep. Without a mesh: python3 train.py 0.01"""
 
-import json
 import os
 import signal
 import sys
@@ -12,7 +11,6 @@ import torch
 from torch import Tensor, nn
 from torch.nn.functional import cross_entropy
 
-LEARNING_RATES = [0.001, 0.01, 0.1]
 STEPS = 1000
 BATCH_SIZE = 64
 SAVE_INTERVAL_SECONDS = 60
@@ -83,18 +81,16 @@ def train(model: nn.Module, learning_rate: float, device: str) -> None:
         sys.exit(f"interrupted, and saved step {step}")
 
 
-def evaluate(model: nn.Module, device: str) -> dict[str, float]:
+def evaluate(model: nn.Module, device: str) -> None:
     points, labels = draw_spirals(2000, torch.Generator().manual_seed(2), device)
     with torch.no_grad():
         logits = model.eval()(points)
-    return {
-        "loss": cross_entropy(logits, labels).item(),
-        "accuracy": (logits.argmax(dim=1) == labels).float().mean().item(),
-    }
+    accuracy = (logits.argmax(dim=1) == labels).float().mean()
+    print(f"val_loss {cross_entropy(logits, labels):.6f} val_acc {accuracy:.4f}")
 
 
 def main() -> None:
-    learning_rate = LEARNING_RATES[int(os.environ["POPULI_ARRAY_INDEX"])]
+    learning_rate = float(sys.argv[1])
     device = "cuda" if torch.cuda.is_available() else "cpu"
     print(f"learning rate {learning_rate} on {device}", flush=True)
 
@@ -102,10 +98,7 @@ def main() -> None:
     layers = [nn.Linear(2, 64), nn.ReLU(), nn.Linear(64, 64), nn.ReLU(), nn.Linear(64, 2)]
     model = nn.Sequential(*layers).to(device)
     train(model, learning_rate, device)
-
-    result = Path(f"results/lr-{learning_rate}.json")
-    result.parent.mkdir(exist_ok=True)
-    result.write_text(json.dumps({"learning_rate": learning_rate, **evaluate(model, device)}))
+    evaluate(model, device)
 
 
 if __name__ == "__main__":

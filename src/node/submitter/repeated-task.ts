@@ -82,7 +82,8 @@ export function buildRetryRequest(
     demand,
     fallback,
     ...(environment && { environment }),
-    ...(Object.keys(secrets).length > 0 && { secrets, secretValues }),
+    ...(Object.keys(secrets).length > 0 && { secrets }),
+    ...(secretValues && { secretValues }),
     ...pickLauncherFields(group),
     ...(isWaiting &&
       !isReplaced && { replaces: taskId, after: record.after, deadlineUnixMs: record.deadlineUnixMs }),

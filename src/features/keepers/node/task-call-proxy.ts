@@ -278,9 +278,9 @@ export class KeeperTaskCallProxy {
       keeper: isReplaced ? keeper.name : isThere ? entry.request?.keeper : undefined,
     }
     // `populi queue` has changed the priority only at the keeper.
-    const steered = isWaiting
-      ? { ...request, demand: { ...request.demand, priority: repeated.demand?.priority } }
-      : request
+    const { priority } = repeated.demand ?? {}
+    const steered =
+      isWaiting && priority !== undefined ? { ...request, demand: { ...request.demand, priority } } : request
     const made = await host.control.handlerOf(CORE_CALLS.submit)(
       applyRetryChanges(host.taskOptions, steered, changes),
     )
