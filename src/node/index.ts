@@ -143,6 +143,7 @@ export {
 export { PACKAGE_URL, VERSION } from './version.ts'
 export { executionIdOf } from './worker/execution-spec.ts'
 export { abbreviatePeerId } from './worker/reservations.ts'
+export { buildSecretPatterns, maskSecretsInText } from './worker/secret-mask.ts'
 export {
   type AttemptStep,
   StepFailure,

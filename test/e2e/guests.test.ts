@@ -139,6 +139,13 @@ describe.skipIf(!canRun)('an admin that lends, and a submitter', () => {
     expect(readFileSync(join(project, 'model'), 'utf8')).toBe('42\n')
   })
 
+  it('a guest gets the inputs of its own task', async () => {
+    expect(await asGuest('true', '--files')).toMatchObject({ code: 0 })
+    const copied = await typedIn(project, laptop, ['files', 'last', '--inputs', '--to', '../inputs'])
+    expect(copied).toMatchObject({ code: 0 })
+    expect(readFileSync(join(friend.home, 'inputs/data'), 'utf8')).toBe('21\n')
+  })
+
   it('a guest has only the files of its AMD GPU, which ROCm then counts as the first', async () => {
     const line = `cd ${folder}/amd/dev && : >kfd && echo * dri/* $ROCR_VISIBLE_DEVICES`
     const { out, err } = await asGuest(line, '--gpu-kind', 'amd', '--min-vram', '2GiB')

@@ -46,7 +46,7 @@ test('3 machines: problems and machines come first, each once and with buttons',
     expect.soft(last && last.y + last.height).toBeLessThan(height)
 
     await page.evaluate(`location.hash = 'compare=${runs.join()}'`)
-    await shows(region(page, 'Difference'), /SEED: 2 -> 3.*\n\+for step.*<b>bold<\/b>/s)
+    await shows(region(page, 'Difference'), /SEED: set -> another value.*\n\+for step.*<b>bold<\/b>/s)
     await shows(page.locator('.legend'), 'train')
     await photograph('difference')
   }

@@ -174,7 +174,7 @@ export const FILES_CALLS = {
   /** Copies the downloaded results of a task, or its inputs, from this machine's store into a folder. */
   copyResults: defineCall({
     route: 'POST /v1/results/copy',
-    roles: ADMIN,
+    roles: SUBMITTING_ROLES,
     input: z.object({ task: taskIdField, to: end.shape.path.startsWith('/'), inputs: optional(z.boolean()) }),
     output: z.object({ ...size, beside: list(text), missing: list(text) }),
     isSlow: true,

@@ -6,8 +6,9 @@ import {
   quoteForShell,
   type TaskId,
   toCodedError,
+  tryOrUndefined,
 } from '../../../base/index.ts'
-import { formatDuration } from '../../../base/values/index.ts'
+import { formatDuration, GRID_VARIABLE } from '../../../base/values/index.ts'
 import {
   CORE_CALLS,
   type RetryChanges,
@@ -19,13 +20,17 @@ import {
 import {
   applyRetryChanges,
   buildRetryRequest,
+  buildSecretPatterns,
   fromJson,
   type Host,
+  maskSecretsInText,
+  type SecretsLookup,
   withArrayLine,
 } from '../../../node/index.ts'
 import { readOptionField } from '../../../node/task-options/index.ts'
 import { environmentsFeature } from '../../environments/index.ts'
 import type { FileTransfers } from '../../files/index.ts'
+import { SECRET_CALLS } from '../../secrets/spec.ts'
 import type { RunDifference } from '../spec.ts'
 
 type Facts = Readonly<Record<string, string | undefined>>
@@ -85,11 +90,32 @@ export class PastRuns {
         ]
       : [listGitFacts(view.folder?.git), listGitFacts(compared?.git)]
     const options = [
-      ...listDifferences(a, b),
+      ...listDifferences(a, b).map(hideVariableValues),
       ...(await this.comparePackages(request, other ? otherRequest : 'now')),
     ]
     const { files = [], changed = 0 } = compared ?? {}
-    return { options, files, moreFiles: changed - files.length, unknown }
+    const secrets = await this.listSecretPatterns([
+      [one, request],
+      [other, otherRequest],
+    ])
+    return hideSecrets({ options, files, moreFiles: changed - files.length, unknown }, secrets)
+  }
+
+  /** Has all stored secrets, because a config can hold one that the task was never given. */
+  private async listSecretPatterns(
+    tasks: readonly (readonly [TaskId | undefined, RunRequest | undefined])[],
+  ) {
+    const store = this.host.hooks.one('secrets')
+    if (store === undefined) return []
+    const stored = await this.host.control.as('node', SECRET_CALLS).secrets()
+    const lookups: SecretsLookup[] = [
+      ...stored.map(({ name }) => ({ secrets: { [name]: 'store' } })),
+      ...tasks.flatMap(([taskId, request]) => (taskId && request ? { ...request, taskId } : [])),
+    ]
+    // The values from a shell or an env file are gone when their task has ended.
+    return buildSecretPatterns(
+      lookups.flatMap((one) => Object.entries(tryOrUndefined(() => store.valuesOf(one)) ?? {})),
+    )
   }
 
   /** If only one has an environment, that is the difference. */
@@ -191,6 +217,31 @@ const listDifferences = (a: Facts, b: Facts): RunDifference['options'] =>
   [...new Set([...Object.keys(a), ...Object.keys(b)])]
     .filter((name) => a[name] !== b[name])
     .map((name) => ({ name, one: a[name], other: b[name] }))
+
+/** The values of a grid and the index of a member are in every view anyway. */
+function hideVariableValues(option: RunDifference['options'][number]): typeof option {
+  const { name, one, other } = option
+  if (!name.startsWith('$') || [GRID_VARIABLE, 'POPULI_ARRAY_INDEX'].includes(name.slice(1))) return option
+  const changed = one === undefined ? 'set' : 'another value'
+  return { name, one: one === undefined ? one : 'set', other: other === undefined ? other : changed }
+}
+
+/** A file with a secret is only named, because a masked patch would not apply. */
+function hideSecrets(
+  difference: RunDifference,
+  secrets: ReturnType<typeof buildSecretPatterns>,
+): RunDifference {
+  const mask = (text: string | undefined) => text && maskSecretsInText(secrets, text)
+  return {
+    ...difference,
+    options: difference.options.map(({ name, one, other }) => ({ name, one: mask(one), other: mask(other) })),
+    files: difference.files.map((file) =>
+      secrets.some(({ bytes }) => file.patch?.includes(bytes.toString()))
+        ? { path: file.path, change: file.change, because: 'secret' }
+        : file,
+    ),
+  }
+}
 
 const listGitFacts = (git: NonNullable<TaskView['folder']>['git']): Facts => ({
   branch: git?.branch,

@@ -21,7 +21,7 @@ import type { Submission } from './submissions.ts'
 
 type Difference = FilesOpResult<'compareInputs'>['files'][number]
 
-const ENV_FILE = /^\.env(\.|$)|\.env$/
+const ENV_FILE = /^\.env(rc)?(\.|$)|\.env$/
 
 interface Inputs {
   readonly folder: string
