@@ -60,7 +60,7 @@ it.each(['here', 'nas'])(
 
     const difference = await user.out(`populi diff ${first} ${second}`)
     for (const line of [
-      '# $SEED: 7 -> 8',
+      '# $SEED: set -> another value',
       '# branch: narrow -> wide',
       '# changed, may hold secrets: .env.local',
       '-WIDTH=2\n+WIDTH=3',
@@ -101,4 +101,74 @@ it('inputs that are gone are named, and nothing runs in their place', async () =
     err: expect.stringContaining('no longer has a.py'),
   })
   expect(await user.out('ls ../old')).toBe('b.py')
+})
+
+it('best has a column for each value, says its direction, and finds a name beside an artifact', async () => {
+  const user = new UserShell(mesh.get('laptop'))
+  await user.does(`cat > t.sh <<'E'
+printf 'step,loss\\n1,9\\n2,%s\\n' $1 > $POPULI_ARTIFACTS/log.csv
+printf 'auroc,n\\n0.%s,5\\n' $2 > $POPULI_ARTIFACTS/result.csv
+echo "wobble: $2"
+E
+populi wait -q $(populi submit --files --on desk --name columns --grid a=nan,1 --grid b=7,8 -- sh t.sh {a} {b})`)
+  const { out, err } = await user.does('populi best columns --by auroc')
+  expect(out).toMatch(
+    /^ *AUROC +TASK +NAME +STATE +a +b +REMARK\n +0\.8 .* 1 +8 +-\n +0\.7 .*\ndiverged .* nan +7 +diverged: loss/,
+  )
+  expect(err).toContain('sorted by auroc, highest first\n')
+  const rank = async (options: string) =>
+    JSON.parse(await user.out(`populi best columns --by wobble --json ${options}`))
+  const [assumed, highest, reversed] = await Promise.all(['', '--highest', '--reverse'].map(rank))
+  expect(
+    [assumed, highest, reversed].map(({ direction, isAssumed, tasks }) => [
+      direction,
+      isAssumed,
+      tasks[0].values,
+    ]),
+  ).toEqual([
+    ['lowest', true, { a: '1', b: '7' }],
+    ['highest', false, { a: '1', b: '8' }],
+    ['highest', true, { a: '1', b: '8' }],
+  ])
+  expect((await user.type('populi best columns --highest --lowest')).code).toBe(2)
+})
+
+it('diff shows no .envrc, no stored secret and no value of a variable', async () => {
+  const user = new UserShell(mesh.get('laptop'))
+  const difference = await user.out(`printf hunter-stored | populi secret set IN_CONFIG >&2
+    submit() { populi submit --files --on desk --env KEY=hunter-typed-$1 -- true $2; }
+    echo export A=hunter-one > .envrc; printf 'token: hunter-stored\\nlr: 1\\n' > config.yaml; echo 1 > code
+    one=$(submit 1); populi wait -q $one
+    echo export A=hunter-two > .envrc; sed -i s/1/2/ config.yaml code
+    other=$(submit 2 hunter-stored); populi wait -q $other
+    populi diff $one $other; populi diff $one $other --json; populi diff $one`)
+  expect(difference).not.toContain('hunter')
+  for (const line of ['# $KEY: set -> another value', 'may hold secrets: .envrc, config.yaml', '-1\n+2'])
+    expect(difference).toContain(line)
+})
+
+// These stop machines, so they are last.
+it('best and --made answer without the worker, and name the keeper when that is off', async () => {
+  const user = new UserShell(mesh.get('laptop'))
+  const sweep = (keeper: string) =>
+    user.out(`id=$(populi submit --files --on desk --keeper ${keeper} --grid n=1,2 -- sh -c 'echo loss {n} | tee ${keeper}-{n}')
+      populi wait -q $id; echo $id`)
+  const [here, kept] = [await sweep('here'), await sweep('nas')]
+  await mesh.get('desk').end('SIGTERM')
+  expect(JSON.parse(await user.out(`populi best ${here} ${kept} --json`)).tasks).toHaveLength(4)
+  expect(await user.out('populi task --made nas-1')).toContain('echo loss 1')
+
+  await mesh.get('nas').end('SIGTERM')
+  const [none, some, json, made] = await Promise.all(
+    [`best ${kept}`, `best ${here} ${kept}`, `best ${here} ${kept} --json`, 'task --made nas-1'].map(
+      (words) => user.type(`populi ${words}`),
+    ),
+  )
+  const incomplete = { code: 5, err: expect.stringMatching(/the best task is not known.*nas/) }
+  expect(none).toMatchObject({ ...incomplete, out: '' })
+  expect(some).toMatchObject({ ...incomplete, out: expect.stringMatching(/^LOSS.*\n +1 /) })
+  expect([json?.code, JSON.parse(json?.out ?? '').missing]).toEqual([5, [expect.stringContaining('nas')]])
+  expect(made).toMatchObject({ code: 5, err: expect.stringMatching(/task \d+ has made .*nas-1.*nas/) })
+  const [, hint = ''] = /`(populi files [^`]+)`/.exec(made?.err ?? '') ?? []
+  expect((await user.does(hint)).out).toContain('went to')
 })

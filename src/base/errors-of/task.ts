@@ -57,6 +57,18 @@ export const TASK_ERRORS = {
     4,
     '`populi run --everywhere -- COMMAND` runs a separate copy on each machine. For one task on several, stop the node with `populi down`, and start it with `populi up --groups`; in populi.toml, that is `groups = true` under `[placement]`',
   ),
+  'task.metrics_unread': entry(
+    'the best task is not known, because some cannot be read: {why}',
+    503,
+    5,
+    'if a machine is off, try again when it is back; `populi nodes` shows which are there',
+  ),
+  'task.maker_unread': entry(
+    'task {taskId} has made {path}, but its record cannot be read: {why}',
+    503,
+    5,
+    '`populi files {taskId} --inputs --to FOLDER` copies the code that it ran, without another machine',
+  ),
   'task.no_metric': entry(
     'these tasks have no number called {metric}; found: {found}',
     404,

@@ -12,11 +12,9 @@ const NUMBER = String.raw`[-+]?(?:${NOT_FINITE}\b|(?:(?:[1-9]\d{0,2}(?:,\d{3})+(
 const NOT_FINITE_CELL = new RegExp(`^[-+]?${NOT_FINITE}$`, 'i')
 const LOSS = String.raw`[\w/-]{0,30}loss[\w/-]{0,30}`
 const ACCURACY = String.raw`(?:\w{1,30}[_/-])?acc(?:uracy)?`
-/** Matches a metric in a line of output, such as `loss=0.31`, `'eval_loss': 0.31`, `val loss 0.31` or `Epoch [3/10]`. */
-const PRINTED = new RegExp(
-  String.raw`(?<![\w/-])((?:(?:train|training|val|valid|validation|eval|test) )?(?:${LOSS}|${ACCURACY})|${AXES.join('|')})['"]?(?: ?[:=] *| +)['"[]?(${NUMBER})`,
-  'gi',
-)
+const SPLIT = '(?:(?:train|training|val|valid|validation|eval|test) )?'
+/** What stands between a name and its number, also in a table or in `tensor([0.1])`. */
+const SEPARATOR = String.raw`['"]?(?:\s*[:=|│]\s*|\s+)(?:(?:tensor|tf\.Tensor|array|np\.float\d\d)\()?['"[]?`
 
 interface Samples {
   readonly axis: string | undefined
@@ -29,10 +27,17 @@ interface Samples {
 export class TrainingMetricParser {
   private readonly metrics = new Map<string, Samples>()
   private readonly rowOf: (line: string) => Row
+  private readonly wanted: string | undefined
   private columns: readonly string[] | undefined
 
-  constructor(format: 'output' | 'csv' | 'jsonl') {
-    this.rowOf = { output: printedRow, jsonl: jsonRow, csv: (line: string) => this.csvRow(line) }[format]
+  /** @param wanted a name in lower case. Without it, only the usual names are read from output, where most numbers are no metrics. */
+  constructor(format: 'output' | 'csv' | 'jsonl', wanted?: string) {
+    this.wanted = wanted
+    this.rowOf = {
+      output: buildPrintedRowParser(wanted),
+      jsonl: jsonRow,
+      csv: (line: string) => this.csvRow(line),
+    }[format]
   }
 
   add(line: string): void {
@@ -41,8 +46,9 @@ export class TrainingMetricParser {
     const row = new Map(found.map(([name, value]) => [name.toLowerCase(), value]))
     const axis = AXES.find((name) => Number.isFinite(row.get(name)))
     for (const [name, value] of row) {
-      if (AXES.includes(name) || name === '') continue
-      if (!this.metrics.has(name) && this.metrics.size < LIMITS.pageMetricsMax)
+      const isWanted = name === this.wanted
+      if (!isWanted && (AXES.includes(name) || name === '')) continue
+      if (!this.metrics.has(name) && (isWanted || this.metrics.size < LIMITS.pageMetricsMax))
         this.metrics.set(name, { axis, steps: [], values: [] })
       const samples = this.metrics.get(name)
       if (samples === undefined) continue
@@ -74,13 +80,22 @@ export class TrainingMetricParser {
   }
 }
 
-const printedRow = (line: string): Row =>
-  /loss|acc/i.test(line)
-    ? [...line.matchAll(PRINTED)].map(([, name = '', value = '']) => [
-        name,
-        Number(value.replaceAll(',', '')),
-      ])
-    : []
+/** Finds metrics such as `loss=0.31`, `'eval_loss': 0.31`, `val loss 0.31` or `Epoch [3/10]`. */
+function buildPrintedRowParser(wanted: string | undefined): (line: string) => Row {
+  const others = ['grad_norm', ...(wanted ? [wanted.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')] : [])].join('|')
+  const hasName = new RegExp(`loss|acc|${others}`, 'i')
+  const printed = new RegExp(
+    String.raw`(?<![\w/-])(${SPLIT}(?:${LOSS}|${ACCURACY}|${others})|${AXES.join('|')})${SEPARATOR}(${NUMBER})`,
+    'gi',
+  )
+  return (line) =>
+    hasName.test(line)
+      ? [...line.matchAll(printed)].map(([, name = '', value = '']) => [
+          name,
+          Number(value.replaceAll(',', '')),
+        ])
+      : []
+}
 
 function jsonRow(line: string): Row {
   // Python writes `NaN` and `Infinity`, which are not valid JSON.

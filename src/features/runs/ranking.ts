@@ -27,6 +27,8 @@ const anyWord = (words: string): RegExp => new RegExp(`(?<![a-z])(?:${words.repl
 const LOSS_WORDS = '[a-z]*(?<!(?<![a-z])g)loss(?:es)?'
 const LOSS = anyWord(`${LOSS_WORDS} grad_norm`)
 const NO_LOSS = /loss[_ -]?scale|win[_ /-]?loss/
+/** The best loss so far begins as infinity. */
+const BEST_SO_FAR = anyWord('best min')
 /** The scorers of scikit-learn, such as `neg_log_loss`. */
 const NEGATED = /(?<![a-z])neg_.*(?:loss|error|score|deviance)/
 const LOWER_IS_BETTER = anyWord(
@@ -45,7 +47,9 @@ function findDirection(metric: string): Direction | undefined {
 
 /** Every loss counts, because the Trainer of Transformers prints a training loss that is NaN as 0. */
 function describeDivergence(curves: RunMetrics['curves']): string | undefined {
-  const found = [...curves].find(([name, { nanSince }]) => nanSince && LOSS.test(name) && !NO_LOSS.test(name))
+  const found = [...curves].find(
+    ([name, { nanSince }]) => nanSince && LOSS.test(name) && !NO_LOSS.test(name) && !BEST_SO_FAR.test(name),
+  )
   return found && `diverged: ${found[0]} is not finite since ${found[1].nanSince}`
 }
 

@@ -13,31 +13,48 @@ type Curves = ReadonlyMap<string, MetricCurve>
 export const chooseMetric = (metrics: readonly string[]): string | undefined =>
   metrics.find((name) => name === 'loss') ?? metrics.find((name) => name.includes('loss')) ?? metrics[0]
 
+interface CurveOptions {
+  readonly readsOutput?: boolean
+  readonly valuesMin?: number
+  /** A name in lower case that is looked for everywhere, also if it is no usual name of a metric. */
+  readonly wanted?: string | undefined
+}
+
 /** `notice` says why the curves are incomplete or missing. */
 export async function readTaskCurves(
   control: Control,
   taskId: TaskId,
-  { readsOutput = true, valuesMin = 2 },
+  options: CurveOptions,
 ): Promise<{ curves: Curves; notice: string | undefined }> {
+  const { readsOutput = true, wanted } = options
   const { source, outputBytes, outputBytesKept } = await control.task(taskId)
   if (source === 'history') return { curves: new Map(), notice: 'its output is no longer kept' }
-  const written = await fromArtifacts(control, taskId, valuesMin)
-  if (written.size > 0) return { curves: written, notice: undefined }
-  if (!readsOutput) return { curves: written, notice: 'printed values need the right "output"' }
+  const { written, fallback } = await fromArtifacts(control, taskId, options)
+  if (wanted ? written.has(wanted) : written.size > 0) return { curves: written, notice: undefined }
   const tail = { bytes: LIMITS.pageCurveOutputBytesMax }
-  const curves = await parsed('output', valuesMin, (take) => readOutput(control, taskId, tail, take))
+  const printed = readsOutput
+    ? await parsed('output', options, (take) => readOutput(control, taskId, tail, take))
+    : []
+  const curves = new Map(written)
+  for (const [name, curve] of [...printed, ...fallback]) if (!curves.has(name)) curves.set(name, curve)
+  if (!readsOutput) return { curves, notice: 'printed values need the right "output"' }
   const isCut = outputBytes > Math.min(tail.bytes, outputBytesKept)
   return { curves, notice: isCut ? 'from the end of its output' : undefined }
 }
 
-async function fromArtifacts(control: Control, id: TaskId, valuesMin: number): Promise<Curves> {
+/** `fallback` has the wanted column of a table that is no training log, such as one row of results. */
+async function fromArtifacts(
+  control: Control,
+  id: TaskId,
+  options: CurveOptions,
+): Promise<{ written: Curves; fallback: Curves }> {
   const { artifacts } = await control.artifacts(id, { fetches: false })
   const tables = artifacts
     .filter(({ name }) => /\.(csv|jsonl)$/.test(name))
     .slice(0, LIMITS.pageCurveFilesMax)
-  const curves = new Map<string, MetricCurve>()
+  const [written, fallback] = [new Map<string, MetricCurve>(), new Map<string, MetricCurve>()]
   for (const { name } of tables) {
-    const found = await parsed(name.endsWith('.csv') ? 'csv' : 'jsonl', valuesMin, (take) =>
+    const found = await parsed(name.endsWith('.csv') ? 'csv' : 'jsonl', options, (take) =>
       control.artifact(
         id,
         { name },
@@ -47,19 +64,19 @@ async function fromArtifacts(control: Control, id: TaskId, valuesMin: number): P
     )
     // Skip tables without a loss or step column, because predictions and data sets also contain numbers.
     const isTraining = [...found].some(([metric, { axis }]) => metric.includes('loss') || axis !== 'sample')
-    if (isTraining)
-      for (const [metric, curve] of found)
-        curves.set(curves.has(metric) ? `${metric} (${name})` : metric, curve)
+    for (const [metric, curve] of found)
+      if (isTraining) written.set(written.has(metric) ? `${metric} (${name})` : metric, curve)
+      else if (metric === options.wanted) fallback.set(metric, curve)
   }
-  return curves
+  return { written, fallback }
 }
 
 async function parsed(
   format: ConstructorParameters<typeof TrainingMetricParser>[0],
-  valuesMin: number,
+  { valuesMin, wanted }: CurveOptions,
   read: (take: (chunk: Uint8Array) => void) => Promise<void>,
 ): Promise<Curves> {
-  const reader = new TrainingMetricParser(format)
+  const reader = new TrainingMetricParser(format, wanted)
   const splitter = new LineSplitter((line) => reader.add(line))
   await read((chunk) => splitter.add(chunk))
   splitter.end()

@@ -3,12 +3,16 @@ import { LIMITS } from '../../../src/base/index.ts'
 import { TrainingMetricParser } from '../../../src/features/runs/metric-reader.ts'
 import { LineSplitter } from '../../../src/features/runs/output-reader.ts'
 
-function curvesOf(format: ConstructorParameters<typeof TrainingMetricParser>[0], text: string) {
-  const reader = new TrainingMetricParser(format)
+function curvesOf(
+  format: ConstructorParameters<typeof TrainingMetricParser>[0],
+  text: string,
+  wanted?: string,
+) {
+  const reader = new TrainingMetricParser(format, wanted)
   const splitter = new LineSplitter((line) => reader.add(line))
   for (const piece of text.match(/[\s\S]{1,7}/g) ?? []) splitter.add(Buffer.from(piece))
   splitter.end()
-  return reader.curves()
+  return reader.curves(wanted ? 1 : 2)
 }
 
 const described = (...given: Parameters<typeof curvesOf>): string =>
@@ -71,4 +75,29 @@ test('a long curve is averaged, and keeps its last value', () => {
   const lines = Array.from({ length: 2 * LIMITS.pageCurvePointsMax }, (_, at) => `step ${at} loss ${at % 2}`)
   const { points = [], last } = curvesOf('output', lines.join('\n')).get('loss') ?? {}
   expect([points.length, points[0], last]).toEqual([LIMITS.pageCurvePointsMax, [0.5, 0.5], 1])
+})
+
+const KERAS =
+  '\u001b[1m4/4\u001b[0m \u001b[1m0s\u001b[0m 12ms/step - loss: 0.1292 - mae: 0.2941 - r2_score: 0.9675 - val_loss: 0.0359 - val_mae: 0.1566 - val_r2_score: 0.9910\n'
+
+test.each([
+  ['val_mae', KERAS, 0.1566],
+  ['mae', KERAS, 0.2941],
+  ['eval_r2', "{'eval_loss': '0.2886', 'eval_r2': '0.9274', 'eval_runtime': '0.0048', 'epoch': '3'}", 0.9274],
+  ['test/r2', '│          test/r2          │    0.9947713017463684     │', 0.9947713017463684],
+  ['acc@1', ' * Acc@1 69.758 Acc@10 89.078', 69.758],
+  ['loss', "loss: tensor(0.1, device='cuda:0', grad_fn=<MseLossBackward0>)", 0.1],
+  ['f1', "{'f1': np.float64(0.5), 'macro_f1': 0.4}", 0.5],
+  ['map50(b)', 'mAP50(B)=0.25', 0.25],
+  ['epoch', 'stopped at epoch 7', 7],
+])('%s can be asked for in %j', (name, text, value) =>
+  expect(curvesOf('output', text, name).get(name)?.last).toBe(value),
+)
+
+test('other numbers are no metrics unless they are asked for', () =>
+  expect([...curvesOf('output', KERAS.repeat(2)).keys()]).toEqual(['loss', 'val_loss']))
+
+test('a name that is asked for is kept beyond the limit of metrics', () => {
+  const lines = Array.from({ length: LIMITS.pageMetricsMax }, (_, at) => `loss_${at} 1\n`)
+  expect(curvesOf('output', `${lines.join('')}f1 2`, 'f1').has('f1')).toBe(true)
 })

@@ -1,80 +1,143 @@
 import type { Command } from 'commander'
-import { CodedError, LIMITS, quoteForShell, toCodedError } from '../../../base/index.ts'
-import { addCommand, type Cli } from '../../../cli/index.ts'
+import { CodedError, formatFirstFew, LIMITS, quoteForShell, toCodedError } from '../../../base/index.ts'
+import { addCommand, type Cli, refuseConflictingOptions } from '../../../cli/index.ts'
 import { type Column, renderTable, stateColour } from '../../../cli/render/index.ts'
 import { CORE_CALLS, type TaskView } from '../../../node/control/index.ts'
 import { readSweep } from '../../anywhere/index.ts'
 import { ANYWHERE_CALLS, nameOfTask } from '../../anywhere/spec.ts'
 import { ARTIFACT_CALLS } from '../../artifacts/spec.ts'
+import { type RankedRun, rankRuns } from '../ranking.ts'
 import { chooseMetric, readTaskCurves } from '../task-metrics.ts'
 
-const HIGHER_IS_BETTER =
-  /acc|auc|f1|score|reward|return|precision|recall|bleu|rouge|iou|psnr|(^|[\W_])map($|[\W_\d])/
-
-interface Ranked extends Pick<TaskView, 'taskId' | 'state' | 'argv'> {
-  readonly name: string
-  /** The last value. Absent if there is none, or if it is not finite. */
-  readonly value: number | undefined
-  readonly remark: string | undefined
+interface BestOptions {
+  readonly by?: string
+  readonly highest?: boolean
+  readonly lowest?: boolean
+  readonly reverse?: boolean
 }
 
+const OPPOSITE = { highest: 'lowest', lowest: 'highest' } as const
+
 export function addBest(cli: Cli, program: Command): void {
-  addCommand<{ readonly by?: string; readonly reverse?: boolean }>(cli, program, 'best', {
+  addCommand<BestOptions>(cli, program, 'best', {
     group: 'tasks',
     summary: 'sort the members of a sweep by a number that they have printed',
     description:
-      'It takes the last value from lines such as `step 10 loss 0.31`, or from a CSV or JSONL file in `$POPULI_ARTIFACTS`. The lowest comes first, or the highest for names such as accuracy and score. Tasks that have not completed come after the others.',
+      'It takes the last value from lines such as `step 10 loss 0.31`, or from a CSV or JSONL file in `$POPULI_ARTIFACTS`. The lowest comes first, or the highest for names such as accuracy and score. Tasks that have not completed come after the others, and those whose loss or grad_norm has ended as NaN or infinite are last. If some tasks cannot be read, it sorts the others and exits with 5.',
     examples: [
       'populi best sweep',
       'populi best 4711 4712 --by val_loss',
+      'populi best sweep --by Acc@1 --highest',
       "populi best sweep --json | jq -r '.tasks[0].taskId'",
     ],
-    run: async ({ by, reverse = false }, typed) => {
-      const tasks = (await Promise.all(typed.map((word) => listMembers(cli, word)))).flat()
-      const read = await readAll(cli, [...new Map(tasks.map((task) => [task.taskId, task])).values()])
-      const metrics = [...new Set(read.flatMap(({ curves }) => [...curves.keys()]))]
-      const metric = by?.toLowerCase() ?? chooseMetric(metrics)
-      if (metric === undefined || !metrics.includes(metric)) {
-        const found = metrics.join(', ') || read.find(({ notice }) => notice)?.notice || 'none'
-        throw new CodedError('task.no_metric', { metric: by ?? 'loss', found })
-      }
-      const sign = HIGHER_IS_BETTER.test(metric) === reverse ? 1 : -1
-      const rankOf = ({ value, state }: Ranked): number =>
-        value === undefined ? 2 : Number(state !== 'completed')
-      const ranked = read
-        .map(({ task, curves, notice }): Ranked => {
-          const { last, nanSince } = curves.get(metric) ?? {}
-          const remark = nanSince ? `not finite since ${nanSince}` : last === undefined ? notice : undefined
-          const { taskId, state, argv } = task
-          return { taskId, name: nameOfTask(task), state, argv, value: nanSince ? undefined : last, remark }
-        })
-        .sort((one, other) => rankOf(one) - rankOf(other) || sign * ((one.value ?? 0) - (other.value ?? 0)))
-      const columns: Column<Ranked>[] = [
-        { title: metric.toUpperCase(), align: 'right', cell: ({ value, remark }) => value ?? remark },
-        { title: 'TASK', align: 'right', cell: ({ taskId }) => taskId },
-        { title: 'NAME', cell: ({ name }) => name },
-        { title: 'STATE', cell: ({ state }) => state, colour: ({ state }) => stateColour(state) },
-        { title: 'COMMAND', cell: ({ argv }) => quoteForShell(argv) },
-      ]
-      await cli.answer({ metric, metrics, tasks: ranked }, () => renderTable(columns, ranked, cli.display))
-    },
+    run: (options, typed) => printRanking(cli, options, typed),
   })
     .argument('<tasks...>', 'ids or names of arrays or tasks')
-    .option('--by <name>', 'the number to sort by (default: loss)')
+    .option('--by <name>', 'the name that is printed before the number to sort by (default: loss)')
+    .option('--highest', 'the highest value is the best')
+    .option('--lowest', 'the lowest value is the best')
     .option('--reverse', 'sort the other way')
 }
 
-async function listMembers(cli: Cli, typed: string): Promise<readonly TaskView[]> {
-  const task = await cli.client.task(await cli.task(typed))
-  if (task.array === undefined) return [task]
-  return (await readSweep(cli.clientOf({ ...CORE_CALLS, ...ANYWHERE_CALLS }), task)).members
+async function printRanking(
+  cli: Cli,
+  { by, highest, lowest, reverse }: BestOptions,
+  typed: readonly string[],
+): Promise<void> {
+  if (highest) refuseConflictingOptions('--highest', { '--lowest': lowest })
+  const sweeps = await Promise.all(typed.map((word) => listMembers(cli, word)))
+  const tasks = new Map(sweeps.flatMap(({ members }) => members).map((task) => [task.taskId, task]))
+  const wanted = by?.toLowerCase()
+  const read = await readAll(cli, [...tasks.values()], wanted ?? 'loss')
+  const metrics = [...new Set(read.flatMap(({ curves }) => [...curves.keys()]))]
+  const metric = wanted ?? chooseMetric(metrics) ?? 'loss'
+  const missing = [
+    ...sweeps.flatMap((sweep) => sweep.missing),
+    ...read.flatMap(({ task, curves, notice }) =>
+      notice && !curves.has(metric) ? `task ${task.taskId}: ${notice}` : [],
+    ),
+  ]
+  const incomplete = () => new CodedError('task.metrics_unread', { why: formatFirstFew(missing) })
+  const unfinished = sweeps.reduce((sum, sweep) => sum + sweep.unfinished, 0)
+  if (unfinished > 0)
+    await cli.tell(
+      `${unfinished} of these tasks ${unfinished === 1 ? 'has' : 'have'} not ended, so the order may change`,
+    )
+  if (!metrics.includes(metric))
+    throw missing.length > 0 && metrics.length === 0
+      ? incomplete()
+      : new CodedError('task.no_metric', { metric: by ?? metric, found: metrics.join(', ') || 'none' })
+
+  const usual = rankRuns(read, metric, highest ? 'highest' : lowest ? 'lowest' : undefined)
+  const { direction, ranked } = reverse ? rankRuns(read, metric, OPPOSITE[usual.direction]) : usual
+  const { isAssumed } = usual
+  if (isAssumed)
+    await cli.tell(
+      `sorted by ${metric}, ${direction} first. That is assumed, because the name is unknown; --highest or --lowest sets it`,
+    )
+  else if (!cli.json) await cli.tell(`sorted by ${metric}, ${direction} first`)
+  await cli.answer({ metric, metrics, direction, isAssumed, unfinished, missing, tasks: ranked }, () =>
+    renderTable(listColumns(metric, ranked), ranked, cli.display),
+  )
+  if (missing.length === 0) return
+  // A second JSON document would break the reader of the first.
+  if (!cli.json) throw incomplete()
+  await cli.tell(incomplete().message)
+  cli.exitCode = incomplete().exitCode
 }
 
-async function readAll(cli: Cli, tasks: readonly TaskView[]) {
+function listColumns(metric: string, ranked: readonly RankedRun[]): Column<RankedRun>[] {
+  const names = new Set(ranked.flatMap(({ values = {} }) => Object.keys(values)))
+  const columns: Column<RankedRun>[] = [
+    {
+      title: metric.toUpperCase(),
+      align: 'right',
+      cell: ({ value, isDiverged }) => (isDiverged ? 'diverged' : value),
+    },
+    { title: 'TASK', align: 'right', cell: ({ taskId }) => taskId },
+    { title: 'NAME', cell: ({ name }) => name },
+    { title: 'STATE', cell: ({ state }) => state, colour: ({ state }) => stateColour(state) },
+    ...[...names].map((name) => ({ title: name, cell: ({ values }: RankedRun) => values?.[name] })),
+  ]
+  if (ranked.some(({ values }) => !values))
+    columns.push({ title: 'COMMAND', shrinks: true, cell: ({ argv }) => quoteForShell(argv) })
+  if (ranked.some(({ remark }) => remark)) columns.push({ title: 'REMARK', cell: ({ remark }) => remark })
+  return columns
+}
+
+/** `missing` says why members are not listed. `unfinished` also counts those that do not exist yet. */
+async function listMembers(
+  cli: Cli,
+  typed: string,
+): Promise<{ members: readonly TaskView[]; missing: readonly string[]; unfinished: number }> {
+  const task = await cli.client.task(await cli.task(typed))
+  if (task.array === undefined)
+    return { members: [task], missing: [], unfinished: Number(task.endedUnixMs === undefined) }
+  const { tasks, members, unasked } = await readSweep(
+    cli.clientOf({ ...CORE_CALLS, ...ANYWHERE_CALLS }),
+    task,
+  )
+  const missing = [
+    ...new Set(unasked.map(({ node, why }) => `${node} keeps members of ${nameOfTask(task)}, but ${why}`)),
+  ]
+  const { completed, failed } = tasks[0]?.array ?? task.array
+  const unlisted = completed + (tasks[0]?.state === 'cancelled' ? 0 : failed) - members.length
+  if (missing.length === 0 && unlisted > 0)
+    missing.push(`the history no longer has ${unlisted} of the members of ${nameOfTask(task)}`)
+  const unfinished = tasks
+    .filter(({ endedUnixMs }) => endedUnixMs === undefined)
+    .reduce((sum, { array }) => sum + (array?.unfinished ?? 1), 0)
+  return { members, missing, unfinished }
+}
+
+async function readAll(cli: Cli, tasks: readonly TaskView[], wanted: string) {
   const control = cli.clientOf({ ...CORE_CALLS, ...ARTIFACT_CALLS })
   const read = async (task: TaskView) => {
-    const failed = (thrown: unknown) => ({ curves: new Map(), notice: toCodedError(thrown).message })
-    return { task, ...(await readTaskCurves(control, task.taskId, { valuesMin: 1 }).catch(failed)) }
+    const failed = (thrown: unknown) => ({
+      curves: new Map<string, never>(),
+      notice: toCodedError(thrown).message,
+    })
+    return { task, ...(await readTaskCurves(control, task.taskId, { valuesMin: 1, wanted }).catch(failed)) }
   }
   const all: Awaited<ReturnType<typeof read>>[] = []
   for (let at = 0; at < tasks.length; at += LIMITS.selectedTasksAtOnceMax)

@@ -1,5 +1,5 @@
 import { realpathSync } from 'node:fs'
-import { includesTask, rangesOfTask, tryOrUndefined } from '../../../base/index.ts'
+import { CodedError, includesTask, rangesOfTask, toCodedError, tryOrUndefined } from '../../../base/index.ts'
 import { absolutePath, type CliFeature, checkNodeSupportsOptions } from '../../../cli/index.ts'
 import { CORE_CALLS } from '../../../node/control/index.ts'
 import { readMemberLabel, readSweep } from '../../anywhere/index.ts'
@@ -11,6 +11,9 @@ export const findMaker: NonNullable<CliFeature['findMaker']> = async (cli, typed
   const given = absolutePath(cli.io, typed)
   const runs = cli.clientOf(RUN_CALLS)
   const { taskId, path } = await runs.findMaker({ path: tryOrUndefined(() => realpathSync(given)) ?? given })
+  await cli.client.task(taskId).catch((cause: unknown) => {
+    throw new CodedError('task.maker_unread', { taskId, path, why: toCodedError(cause).message }, { cause })
+  })
   return { taskId, path, env: (await runs.variables({ task: taskId })).env }
 }
 
