@@ -4,6 +4,7 @@ import {
   attemptLabel,
   cancelLatencyMs,
   commandOf,
+  computeRunDurationMs,
   countArrayMembersByState,
   type DownloadState,
   describeTaskHold,
@@ -27,6 +28,9 @@ export function buildTaskView(record: TaskRecord): TaskView {
   const secrets = commandOf(record.work)?.secrets
   const values = readGridValues(commandOf(record.work)?.env)
   const hold = record.state === 'queued' ? describeTaskHold(record) : undefined
+  // Prefer the last run's time: `endedUnixMs` is when this node learned of the end, possibly after sleeping all night.
+  const endedUnixMs = record.endedUnixMs && (record.runs.at(-1)?.atUnixMs ?? record.endedUnixMs)
+  const ranMs = endedUnixMs && computeRunDurationMs(record.runs, endedUnixMs)
   return {
     taskId: record.taskId,
     argv: 'command' in record.work ? record.work.command.argv : [record.work.function.name],
@@ -64,8 +68,8 @@ export function buildTaskView(record: TaskRecord): TaskView {
       record.endedUnixMs === undefined && { awaySinceUnixMs: attempt.awaySinceUnixMs }),
     reason: record.reason,
     createdUnixMs: record.createdUnixMs,
-    // Prefer the last run's time: `endedUnixMs` is when this node learned of the end, possibly after sleeping all night.
-    endedUnixMs: record.endedUnixMs && (record.runs.at(-1)?.atUnixMs ?? record.endedUnixMs),
+    endedUnixMs,
+    ...(ranMs !== undefined && { ranMs }),
     exitCode: outcome?.exitCode,
     signal: outcome?.signal,
     error: record.error,

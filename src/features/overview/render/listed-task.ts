@@ -54,7 +54,7 @@ export const needsSecretsFromUser = ({ secrets = {}, typedOn }: TaskView, asked:
 
 /** Such as `failed on attic with exit code 3 after 2 min`, or `7 of 12 completed, 1 failed`. */
 function statusText(task: TaskView): string {
-  const { state, node, members = [], array, exitCode = 0, createdUnixMs, endedUnixMs } = task
+  const { state, node, members = [], array, exitCode = 0, ranMs } = task
   if (array !== undefined)
     return [
       ...(state === 'cancelled' ? [state] : []),
@@ -67,7 +67,7 @@ function statusText(task: TaskView): string {
     task.isHeld ? 'held' : state,
     ...(nodes === '' ? [] : [`on ${nodes}`]),
     ...(state === 'failed' && exitCode !== 0 ? [`with exit code ${exitCode}`] : []),
-    ...(endedUnixMs === undefined ? [] : [`after ${formatTimeSince(createdUnixMs, endedUnixMs)}`]),
+    ...(ranMs === undefined ? [] : [`after ${formatTimeSince(0, ranMs)}`]),
   ].join(' ')
 }
 

@@ -159,6 +159,8 @@ export const taskSchema = z.object({
   reason: absent(text),
   createdUnixMs: unixMsField,
   endedUnixMs: absent(unixMsField),
+  /** How long the last attempt of an ended task ran, without the time in the queue. */
+  ranMs: optional(count),
   exitCode: absent(number),
   signal: absent(text),
   /** A human-readable reason why the task could not run or was stopped. */
