@@ -48,7 +48,10 @@ export async function readTaskFailure(
 ): Promise<TaskFailure> {
   const hasMembers = (task.array ?? task.members) !== undefined
   const failed = failedRuns ?? (hasMembers ? await findFailedMembers(control, task) : [])
-  const members = failed.map((one) => (one.name === undefined ? `task ${one.taskId}` : nameWithValues(one)))
+  // The values of a member are part of its command.
+  const members = failed.map((one) =>
+    one.name && readsOutput ? nameWithValues(one) : (one.name ?? `task ${one.taskId}`),
+  )
   const { taskId } = failed[0] ?? task
   if (!readsOutput) return { taskId, members, lines: [], cause: undefined }
   const { all, stderr } = await readLastLines(control, taskId)
