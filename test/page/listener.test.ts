@@ -36,6 +36,7 @@ test('no call is answered without a key, and none starts a command or invites a 
     'results',
     'result',
     'curves',
+    'sweep',
     'schedules',
     'models',
     'retry',

@@ -28,6 +28,10 @@ export const PAGE_LIMITS = {
   pageCommandCharsMax: 200,
   /** Tasks in one chart: six colours, solid and dashed. The page says when it leaves some out. */
   pageCurvesMax: 12,
+  /** Members in the table of a sweep, at about 200 bytes each per poll. The page says when it leaves some out; `populi best` has all. */
+  pageSweepMembersMax: 1000,
+  /** How long one poll of a sweep goes on to read the metrics of further members. The next poll continues. */
+  pageSweepReadMsMax: 1000,
   /** Points of one curve: one for every other pixel. Above the limit, neighbouring values are averaged. */
   pageCurvePointsMax: 400,
   /** The end of a task's output that is read for its curves: 50,000 usual lines. The page says when there is more. */

@@ -15,6 +15,7 @@ import {
   type TaskDetailView,
   type TaskPage,
   type TaskQuery,
+  type TaskView,
   text,
   unixMsField,
 } from '../../node/control/index.ts'
@@ -103,6 +104,26 @@ export interface TaskCurve {
   readonly notice: string | undefined
 }
 
+export interface SweepRow extends Pick<ListedTask, 'taskId' | 'name' | 'state'> {
+  /** Absent without the `output` right, because they are part of the command. */
+  readonly values: TaskView['values']
+  readonly ranMs: number | undefined
+  /** The last value of the chosen metric. */
+  readonly value: number | undefined
+  readonly remark: string | undefined
+  readonly isDiverged: boolean
+}
+
+export type SweepDirection = 'lowest' | 'highest'
+
+/** What has become of a task that has not completed. */
+export interface TaskRetries {
+  /** The newest retry of the task, or of one of its members. */
+  readonly newest: string
+  /** Whether an array still has members that have neither completed nor been retried. */
+  readonly hasUnretried: boolean
+}
+
 /** The calls of the page. Each is a POST to `api/NAME`. */
 export interface DashboardApi {
   'sign-in': { asks: { code: string }; gets: { key: string } }
@@ -135,9 +156,30 @@ export interface DashboardApi {
   /** Without the `output` right, commands are hidden and `text` must match a task name exactly. */
   tasks: {
     asks: Pick<TaskQuery, 'text' | 'states' | 'before'> & { partOf?: string }
-    gets: Omit<TaskPage, 'tasks'> & { tasks: readonly (ListedTask & { command: string | undefined })[] }
+    gets: Omit<TaskPage, 'tasks'> & {
+      tasks: readonly (ListedTask & Pick<TaskView, 'values'> & { command: string | undefined })[]
+    }
   }
-  task: { asks: { taskId: string }; gets: { task: ListedTask; content: TaskContent | undefined } }
+  task: {
+    asks: { taskId: string }
+    gets: { task: ListedTask; content: TaskContent | undefined; retries: TaskRetries | undefined }
+  }
+  /** The newest run of each member of an array and its retries, the best first. Metrics need the `artifacts` right. */
+  sweep: {
+    asks: { taskId: string; metric: string | undefined; direction: SweepDirection | undefined }
+    gets: Pick<TaskPage, 'unasked'> & {
+      metrics: readonly string[]
+      metric: string | undefined
+      direction: SweepDirection
+      /** Whether the name of the metric does not tell the direction. */
+      isAssumed: boolean
+      rows: readonly SweepRow[]
+      /** The members that exist, including those beyond the limit. */
+      size: number
+      /** The rows whose metrics have not been read yet. */
+      unread: number
+    }
+  }
   /** Reads a chunk of a task's output. Pass `next` as `from` to get the following chunk; it is absent at the end. */
   output: { asks: { taskId: string; from: number }; gets: { base64: string; next: number | undefined } }
   search: { asks: { taskId: string; text: string }; gets: { lines: readonly string[]; count: number } }
@@ -147,6 +189,7 @@ export interface DashboardApi {
     gets: {
       metrics: readonly string[]
       metric: string | undefined
+      direction: SweepDirection
       tasks: readonly TaskCurve[]
       /** Whether tasks were omitted because of the limit. */
       hasMore: boolean

@@ -4,6 +4,7 @@ import { chmodSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { CodedError, LIMITS } from '../../../src/base/index.ts'
+import { createMetricCaches } from '../../../src/features/dashboard/node/metric-cache.ts'
 import { handleDashboardCall } from '../../../src/features/dashboard/node/page-calls.ts'
 import type { BrowserSessionView } from '../../../src/features/dashboard/spec.ts'
 import { ALL_CALLS } from '../../../src/features/index.ts'
@@ -188,6 +189,7 @@ it('companions: one of 100 returns may be late', async () => {
     browser,
     control: controlOf(new FakeControl()).as('page', ALL_CALLS),
     rights: ALLOW_ALL_ROLE_GUARD,
+    metrics: createMetricCaches(),
   }
   const after = async (count: number, backAfterMs: number) => {
     for (let done = 0; done < count; done++)

@@ -23,6 +23,7 @@ import { findClientUid } from '../../../os/index.ts'
 import type { DashboardApiRequest, DashboardHttpServer } from '../http/index.ts'
 import type { BrowserSessionView, BrowsersRequest, SignInLinkRequest, SignInLinkView } from '../spec.ts'
 import { BrowserSessions, describeUserAgent } from './browsers.ts'
+import { createMetricCaches } from './metric-cache.ts'
 import { handleDashboardCall, PAGE_CONTROL_CALLS } from './page-calls.ts'
 
 interface DashboardInit extends Pick<OpenNodeResources, 'clock' | 'scheduler' | 'logger' | 'audit'> {
@@ -47,6 +48,7 @@ const signInSchema = z.object({ code: z.string() })
 export class Dashboard {
   private readonly init: DashboardInit
   private readonly browsers: BrowserSessions
+  private readonly metrics = createMetricCaches()
   private open: { readonly server: DashboardHttpServer; readonly port: number } | undefined
   private overlays: { readonly wanted: string; readonly listening: ListenerManager } | undefined
   private stopWaiting: StopTimer = () => undefined
@@ -109,6 +111,7 @@ export class Dashboard {
         clock,
         events,
         browser,
+        metrics: this.metrics,
         self: identity.nodeId,
         body,
       })

@@ -20,10 +20,13 @@ import { formatRunDifference } from '../../runs/index.ts'
 import { RUN_CALLS } from '../../runs/spec.ts'
 import { SCHEDULE_CALLS } from '../../schedules/spec.ts'
 import type { BrowserSessionView, DashboardApi, DashboardRight } from '../spec.ts'
+import type { MetricCaches } from './metric-cache.ts'
 import { listResultFiles, readResultPiece } from './result-files.ts'
+import { collectSweepTable } from './sweep-table.ts'
 import { fetchTaskContent } from './task-content.ts'
 import { collectTaskCurves } from './task-curves.ts'
 import { readOutputPiece, searchOutput } from './task-output.ts'
+import { readRetries } from './task-retries.ts'
 
 export const PAGE_CONTROL_CALLS = {
   ...CORE_CALLS,
@@ -43,6 +46,7 @@ interface Asked {
   readonly clock: Clock
   readonly events: EventSink
   readonly browser: BrowserSessionView
+  readonly metrics: MetricCaches
   readonly body: string
 }
 
@@ -60,6 +64,7 @@ const REQUIRED_RIGHTS: Readonly<Record<Name, DashboardRight>> = {
   models: 'see',
   tasks: 'see',
   task: 'see',
+  sweep: 'see',
   output: 'output',
   search: 'output',
   curves: 'artifacts',
@@ -87,6 +92,10 @@ const steerSchema = taskSchema.extend(steerRequestSchema.shape)
 const retrySchema = taskSchema.extend({ onlyFailed: z.boolean(), replaces: z.boolean().optional() })
 const scheduleSchema = z.object({ name: z.string(), does: z.enum(['run', 'pause', 'resume']) })
 const curvesSchema = z.object({ taskIds: z.array(z.string()), metric: z.string().optional() })
+const sweepSchema = taskSchema.extend({
+  metric: z.string().optional(),
+  direction: z.enum(['lowest', 'highest']).optional(),
+})
 const listSchema = taskQuerySchema.pick({ text: true, states: true, partOf: true, before: true })
 
 const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<DashboardApi[Call]['gets']> } = {
@@ -141,6 +150,7 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<DashboardApi[C
     })
     const rows = tasks.map((task) => ({
       ...toListedTask(task, asked.self),
+      values: seesCommands ? task.values : undefined,
       command: seesCommands ? quoteForShell(task.argv).slice(0, LIMITS.pageCommandCharsMax) : undefined,
     }))
     return { ...page, tasks: rows }
@@ -148,8 +158,23 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<DashboardApi[C
   task: async (asked) => {
     const control = allowed(asked, 'task')
     const detail = await control.task(taskId(readInput(asked, taskSchema).taskId))
-    const content = abilitiesOf(asked).output ? await fetchTaskContent(control, detail) : undefined
-    return { task: toListedTask(detail, asked.self), content }
+    // The task can be shown without its retries.
+    const { retries, failedRuns } = (await readRetries(control, detail).catch(() => undefined)) ?? {}
+    const content = abilitiesOf(asked).output
+      ? await fetchTaskContent(control, detail, failedRuns)
+      : undefined
+    return { task: toListedTask(detail, asked.self), content, retries }
+  },
+  sweep: (asked) => {
+    const { taskId: id, ...wanted } = readInput(asked, sweepSchema)
+    const { clock, metrics } = asked
+    const sources = {
+      control: allowed(asked, 'searchTasks'),
+      clock,
+      cache: metrics.results,
+      may: abilitiesOf(asked),
+    }
+    return collectSweepTable(sources, taskId(id), wanted)
   },
   output: (asked) => {
     const { taskId: id, from } = readInput(asked, outputSchema)
@@ -163,8 +188,8 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<DashboardApi[C
     const { taskIds, metric } = readInput(asked, curvesSchema)
     const sources = {
       control: allowed(asked, 'artifacts'),
-      self: asked.self,
       may: asked.browser.may,
+      cache: asked.metrics.curves,
       mesh: seesMesh(asked),
     }
     const ids = taskIds.map((id) => taskId(id))
@@ -188,7 +213,14 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<DashboardApi[C
   },
   retry: async (asked) => {
     const { taskId: id, ...how } = readInput(asked, retrySchema)
-    return { taskId: (await allowed(asked, 'retry').retry(taskId(id), how)).taskId }
+    const control = allowed(asked, 'retry')
+    const { skips = [] } =
+      (how.onlyFailed ? await readRetries(control, await control.task(taskId(id))) : undefined) ?? {}
+    const changes = { cwd: undefined, env: {}, on: undefined, timeoutMs: undefined, skips }
+    const again = await (skips.length > 0
+      ? control.retryChanged(taskId(id), { ...how, changes })
+      : control.retry(taskId(id), how))
+    return { taskId: again.taskId }
   },
   schedule: async (asked) => {
     const { name, does } = readInput(asked, scheduleSchema)

@@ -2,7 +2,7 @@
 
 import { formatSize, toCodedError } from '../../../base/index.ts'
 import { capitalizeFirst, formatErrorSentences, listFileNotices } from '../../../cli/render/index.ts'
-import type { CoreClient, TaskDetailView } from '../../../node/control/index.ts'
+import type { CoreClient, TaskDetailView, TaskView } from '../../../node/control/index.ts'
 import { hasFailure, readTaskFailure, type TaskSearchClient } from '../../overview/index.ts'
 import { formatCountWithNoun } from '../../overview/render/index.ts'
 import type { TaskContent } from '../spec.ts'
@@ -11,13 +11,16 @@ import { readLastOutputLines } from './task-output.ts'
 export async function fetchTaskContent(
   control: TaskSearchClient,
   detail: TaskDetailView,
+  failedRuns: readonly TaskView[] | undefined,
 ): Promise<TaskContent> {
   const { taskId, state, source, array } = detail
   const waitsForMachine = state === 'queued' && source === undefined && array === undefined
   const [explanation, output, failure] = await Promise.all([
     waitsForMachine ? control.explain(taskId) : undefined,
     outputOf(control, detail),
-    hasFailure(detail) ? readTaskFailure(control, detail) : undefined,
+    hasFailure(detail) && failedRuns?.length !== 0
+      ? readTaskFailure(control, detail, true, failedRuns)
+      : undefined,
   ])
   return { detail, explanation, output, failure, files: filesOf(detail) }
 }

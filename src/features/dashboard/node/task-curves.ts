@@ -1,23 +1,21 @@
 /** Collects one metric of several tasks, from their artifacts and their output. */
 
-import { LIMITS, type NodeId, type TaskId, toCodedError } from '../../../base/index.ts'
-import type { Client, CoreClient } from '../../../node/control/index.ts'
-import type { ANYWHERE_CALLS } from '../../anywhere/spec.ts'
+import { LIMITS, type TaskId, toCodedError } from '../../../base/index.ts'
+import type { Client, CoreClient, TaskView } from '../../../node/control/index.ts'
+import { type ANYWHERE_CALLS, nameOfTask, nameWithValues } from '../../anywhere/spec.ts'
 import type { ARTIFACT_CALLS } from '../../artifacts/spec.ts'
-import { hasEnded, type ListedTask, toListedTask } from '../../overview/render/index.ts'
-import { chooseMetric, readTaskCurves } from '../../runs/index.ts'
-import type { MetricCurve } from '../../runs/spec.ts'
+import { hasEnded } from '../../overview/render/index.ts'
+import { chooseMetric, rankRuns } from '../../runs/index.ts'
 import type { DashboardApi, DashboardRight, TaskCurve } from '../spec.ts'
+import type { MetricCache, Reading } from './metric-cache.ts'
 
 interface Sources {
   readonly control: CoreClient & Client<typeof ARTIFACT_CALLS & typeof ANYWHERE_CALLS>
-  readonly self: NodeId
+  readonly cache: MetricCache
   readonly may: readonly DashboardRight[]
   /** Whether this machine may query the tasks of other machines. */
   readonly mesh: boolean
 }
-
-type Curves = ReadonlyMap<string, MetricCurve>
 
 export async function collectTaskCurves(
   sources: Sources,
@@ -34,58 +32,51 @@ export async function collectTaskCurves(
   return {
     metrics,
     metric,
+    direction: rankRuns([], metric ?? '').direction,
     hasMore: Math.max(ids.length, all.length) > LIMITS.pageCurvesMax,
     tasks: read.map(({ curves, hasFailed: _, ...task }) => ({ ...task, curve: curves.get(metric ?? '') })),
     isFinal: chosen.every(({ isFinal }) => isFinal) && !read.some(({ hasFailed }) => hasFailed),
   }
 }
 
-type Named = Pick<ListedTask, 'taskId' | 'name'> & {
-  readonly state?: ListedTask['state']
-  readonly failure?: string
-}
+/** A task, or the reason why it cannot be found. */
+type Found = Pick<TaskView, 'taskId'> & { readonly task?: TaskView; readonly failure?: string }
 
 /** Returns the task itself or, for an array or group, its most recent members in chronological order. */
 async function find(
-  { control, self, mesh }: Sources,
+  { control, mesh }: Sources,
   taskId: TaskId,
-): Promise<{ tasks: readonly Named[]; isFinal: boolean }> {
+): Promise<{ tasks: readonly Found[]; isFinal: boolean }> {
   try {
-    const task = toListedTask(await control.task(taskId), self)
-    if (!task.hasMembers) return { tasks: [task], isFinal: hasEnded(task) }
-    const { tasks } = await control.searchTasks({
-      mesh,
-      partOf: taskId,
-      limit: LIMITS.pageCurvesMax + 1,
-    })
-    const members = tasks.map((member) => toListedTask(member, self))
-    return { tasks: members.toReversed(), isFinal: hasEnded(task) }
-  } catch (thrown) {
+    const task = await control.task(taskId)
+    const { tasks } =
+      (task.array ?? task.members) === undefined
+        ? { tasks: [task] }
+        : await control.searchTasks({ mesh, partOf: taskId, limit: LIMITS.pageCurvesMax + 1 })
     return {
-      tasks: [{ taskId, name: `task ${taskId}`, failure: toCodedError(thrown).message }],
-      isFinal: false,
+      tasks: tasks.map((one) => ({ taskId: one.taskId, task: one })).toReversed(),
+      isFinal: hasEnded(task),
     }
+  } catch (thrown) {
+    return { tasks: [{ taskId, failure: toCodedError(thrown).message }], isFinal: false }
   }
 }
 
-/** Reads a task's metric curves. Never rejects, so that one unreachable machine does not hide the curves of other tasks. */
 async function readTask(
-  sources: Sources,
-  { taskId, name, state, failure }: Named,
-): Promise<Omit<TaskCurve, 'curve'> & { curves: Curves; hasFailed: boolean }> {
-  const { control, may } = sources
-  const none = {
-    taskId,
-    name,
-    isFailed: state === 'failed',
-    curves: new Map(),
-    notice: undefined,
-    hasFailed: false,
-  }
-  if (failure !== undefined) return { ...none, hasFailed: true, notice: failure }
-  try {
-    return { ...none, ...(await readTaskCurves(control, taskId, { readsOutput: may.includes('output') })) }
-  } catch (thrown) {
-    return { ...none, hasFailed: true, notice: toCodedError(thrown).message }
-  }
+  { control, may, cache }: Sources,
+  { taskId, task, failure }: Found,
+): Promise<Omit<TaskCurve, 'curve'> & Reading> {
+  if (task === undefined)
+    return {
+      taskId,
+      name: `task ${taskId}`,
+      isFailed: false,
+      curves: new Map(),
+      notice: failure,
+      hasFailed: true,
+    }
+  const readsOutput = may.includes('output')
+  const name = readsOutput ? nameWithValues(task) : nameOfTask(task)
+  const { curves, notice, hasFailed } = await cache.read(control, task, readsOutput)
+  return { taskId, name, isFailed: task.state === 'failed', curves, notice, hasFailed }
 }

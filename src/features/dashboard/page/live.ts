@@ -26,6 +26,8 @@ interface Polling<Name extends keyof DashboardApi> {
   readonly isCostly?: boolean
   /** Returns true if the response can no longer change, which stops the polling. */
   readonly isFinal?: (value: DashboardApi[Name]['gets']) => boolean
+  /** Returns true if the node has answered in part, so that the next poll follows at once. */
+  readonly isPartial?: (value: DashboardApi[Name]['gets']) => boolean
 }
 
 /** For the additions to the overview, which search other machines and read output. */
@@ -38,7 +40,7 @@ export const refreshPolledCalls = (): void => void document.dispatchEvent(new Ev
 export function usePolledCall<Name extends keyof DashboardApi>(
   name: Name,
   asks: DashboardApi[Name]['asks'],
-  { pollMs = POLL_MS, timeoutMs = TIMEOUT_MS, isCostly, isFinal }: Polling<Name> = {},
+  { pollMs = POLL_MS, timeoutMs = TIMEOUT_MS, isCostly, isFinal, isPartial }: Polling<Name> = {},
 ): Live<Name> {
   const [live, setLive] = useState<Live<Name>>({ heardAt: 0 })
   useLayoutEffect(() => {
@@ -56,7 +58,7 @@ export function usePolledCall<Name extends keyof DashboardApi>(
       if (value !== undefined && isFinal?.(value) === true) return left.abort()
       const tookMs = Math.max(0, Date.now() - from)
       const pauseMs = isCostly ? Math.max(pollMs, COSTLY_PAUSE_FACTOR * tookMs) : pollMs - tookMs
-      timer = window.setTimeout(askIfSeen, Math.max(PAUSE_MS_MIN, pauseMs))
+      timer = window.setTimeout(askIfSeen, Math.max(PAUSE_MS_MIN, value && isPartial?.(value) ? 0 : pauseMs))
     }
     const askIfSeen = (): void => {
       clearTimeout(timer)

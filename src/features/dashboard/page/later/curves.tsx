@@ -2,10 +2,14 @@
 
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
+import { formatTruncatedList } from '../../../../cli/render/index.ts'
 import type { DashboardApi, TaskCurve } from '../../spec.ts'
 import { buildDialogLink, usePolledCall } from '../live.ts'
 import { TextWithCode } from '../parts.tsx'
 import { NodeErrorBanner, SLOW_TIMEOUT_MS } from './parts.tsx'
+import { dropOutliers, type Range, rangeOf } from './scale.ts'
+
+type Curves = DashboardApi['curves']['gets']
 
 /** Curves are polled rarely, because each poll reads megabytes of output. */
 const POLL_MS = 10_000
@@ -13,16 +17,16 @@ const POLL_MS = 10_000
 const COLOURS = ['cyan', 'orange', 'green', 'purple', 'red', 'dim']
 /** The width and height of the chart in SVG coordinates. */
 const SIDE = 1000
-const INTERVALS_MAX = 6
-/** Tolerance that keeps rounding errors from adding a tick when a value lies exactly on one. */
-const ROUNDING = 1e-9
+/** How many heights of the chart a point can lie outside it. */
+const FAR = 100
+const LARGE = 1e6
 const HOW =
   'No curve was found. A task has one if it prints lines such as `step 10 loss 0.31`, or writes a CSV or JSONL file into `$POPULI_ARTIFACTS`.'
 
 const styleOf = (at: number): string =>
   `${COLOURS[at % COLOURS.length]}${at < COLOURS.length ? '' : ' dashed'}`
 const short = (value: number): string =>
-  value !== 0 && Math.abs(value) < 0.001
+  value !== 0 && (Math.abs(value) < 0.001 || Math.abs(value) >= LARGE)
     ? value.toExponential(1)
     : `${Math.abs(value) < 1000 ? Number(value.toPrecision(3)) : Math.round(value)}`
 
@@ -34,13 +38,15 @@ function lastOf(curve: TaskCurve['curve']): string {
 export function MetricCurvesChart({
   taskIds,
   saysIfEmpty = false,
+  firstMetric,
 }: {
   taskIds: readonly string[]
   saysIfEmpty?: boolean
+  firstMetric?: string | undefined
 }): VNode | null {
-  const [metric, setMetric] = useState<string>()
+  const [metric, setMetric] = useState(firstMetric)
   const [wantsLog, setLog] = useState(false)
-  const isFinal = (value: DashboardApi['curves']['gets']): boolean => value.isFinal
+  const isFinal = (value: Curves): boolean => value.isFinal
   const { value, failure } = usePolledCall(
     'curves',
     { taskIds, metric },
@@ -62,7 +68,7 @@ export function MetricCurvesChart({
             <h2>Curves</h2>
             <select
               aria-label="Metric"
-              value={metric ?? value.metric}
+              value={metric !== undefined && metrics.includes(metric) ? metric : value.metric}
               onChange={({ currentTarget }) => setMetric(currentTarget.value)}
             >
               {metrics.map((name) => (
@@ -77,7 +83,7 @@ export function MetricCurvesChart({
           {metric !== undefined && metric !== value.metric && metrics.includes(metric) ? (
             <p class="dim">Reading…</p>
           ) : (
-            <Plot tasks={tasks} metric={value.metric} isLog={wantsLog} />
+            <Plot tasks={tasks} metric={value.metric} direction={value.direction} isLog={wantsLog} />
           )}
         </>
       )}
@@ -102,71 +108,82 @@ export function MetricCurvesChart({
   )
 }
 
+type Point = readonly [x: number, y: number]
+
 function Plot({
   tasks,
   metric,
+  direction,
   isLog,
-}: {
-  tasks: readonly TaskCurve[]
-  metric: string
-  isLog: boolean
-}): VNode {
+}: Pick<Curves, 'tasks' | 'direction'> & { metric: string; isLog: boolean }): VNode {
+  const [showsAll, setShowsAll] = useState(false)
   const lines = tasks.map(({ curve }) =>
-    (curve?.points ?? []).flatMap(([x, y]) =>
-      isLog && y <= 0 ? [] : [[x, isLog ? Math.log10(y) : y] as const],
+    (curve?.points ?? []).flatMap(([x, y]): Point[] =>
+      isLog && y <= 0 ? [] : [[x, isLog ? Math.log10(y) : y]],
     ),
   )
-  const [xs, ys] = [rangeOf(lines.flat().map(([x]) => x)), rangeOf(lines.flat().map(([, y]) => y))]
-  const place = (value: number, { from, span }: Range): number => Math.round(((value - from) / span) * SIDE)
+  const values = lines.map((points) => points.map(([, y]) => y))
+  const usual = dropOutliers(values, direction)
+  const [xs, ys] = [rangeOf(lines.flat().map(([x]) => x)), rangeOf((showsAll ? values : usual).flat())]
+  // Browsers do not draw lines to coordinates such as 1e30.
+  const place = (value: number, { from, span }: Range): number =>
+    Math.round(Math.max(-FAR, Math.min(FAR, (value - from) / span)) * SIDE)
+  const exits = lines.map((points) => points.find(([, y]) => place(y, ys) < 0 || place(y, ys) > SIDE))
   const axes = new Set(tasks.flatMap(({ curve }) => curve?.axis ?? []))
   return (
     <div class="plot">
       <div class="scale dim">
         {ys.ticks.map((y) => (
-          <span key={y}>{isLog ? short(10 ** y) : y}</span>
+          <span key={y}>{isLog ? short(10 ** y) : Math.abs(y) < LARGE ? y : short(y)}</span>
         ))}
       </div>
-      <svg
-        viewBox={`0 0 ${SIDE} ${SIDE}`}
-        preserveAspectRatio="none"
-        role="img"
-        aria-label={`Chart of ${metric}`}
-      >
-        <path d={ys.ticks.map((y) => `M0 ${place(y, ys)}H${SIDE}`).join('')} />
-        {lines.map((points, at) => (
-          <polyline
-            key={tasks[at]?.taskId}
-            class={styleOf(at)}
-            points={points.map(([x, y]) => `${place(x, xs)},${SIDE - place(y, ys)}`).join(' ')}
-          >
-            <title>{tasks[at]?.name}</title>
-          </polyline>
-        ))}
-      </svg>
+      <div class="lines-area">
+        <svg
+          viewBox={`0 0 ${SIDE} ${SIDE}`}
+          preserveAspectRatio="none"
+          role="img"
+          aria-label={`Chart of ${metric}`}
+        >
+          <path d={ys.ticks.map((y) => `M0 ${place(y, ys)}H${SIDE}`).join('')} />
+          {lines.map((points, at) => (
+            <polyline
+              key={tasks[at]?.taskId}
+              class={styleOf(at)}
+              points={points.map(([x, y]) => `${place(x, xs)},${SIDE - place(y, ys)}`).join(' ')}
+            >
+              <title>{tasks[at]?.name}</title>
+            </polyline>
+          ))}
+        </svg>
+        {exits.map(
+          (exit, at) =>
+            exit && (
+              <i
+                key={tasks[at]?.taskId}
+                class={`exit ${styleOf(at)} ${exit[1] < ys.from ? 'down' : 'up'}`}
+                style={{ left: `${(100 * place(exit[0], xs)) / SIDE}%` }}
+              />
+            ),
+        )}
+      </div>
       <div class="axis dim">
         {xs.ticks.map((x) => (
           <span key={x}>{x}</span>
         ))}
       </div>
       <p class="axis dim">{[...axes].join(' or ')}</p>
+      {usual.flat().length < values.flat().length && (
+        <label class="outliers">
+          <input type="checkbox" checked={showsAll} onChange={() => setShowsAll(!showsAll)} /> Show outliers
+          {exits.some(Boolean) && (
+            <span class="dim">
+              {' '}
+              · Off the scale:{' '}
+              {formatTruncatedList(tasks.filter((_, at) => exits[at]).map(({ name }) => name))}
+            </span>
+          )}
+        </label>
+      )}
     </div>
   )
-}
-
-interface Range {
-  readonly from: number
-  readonly span: number
-  readonly ticks: readonly number[]
-}
-
-/** The smallest range around the values that has round numbers as its ticks. */
-function rangeOf(values: readonly number[]): Range {
-  const [min, max] = values.length === 0 ? [0, 0] : [Math.min(...values), Math.max(...values)]
-  const least = (max - min || Math.abs(max) || 1) / INTERVALS_MAX
-  const power = 10 ** Math.floor(Math.log10(least))
-  const step = power * ([1, 2, 5].find((factor) => factor * power >= least) ?? 10)
-  const first = Math.floor(min / step + ROUNDING)
-  const steps = Math.max(1, Math.ceil(max / step - ROUNDING) - first)
-  const ticks = Array.from({ length: steps + 1 }, (_, at) => Number(((first + at) * step).toPrecision(12)))
-  return { from: first * step, span: steps * step, ticks }
 }

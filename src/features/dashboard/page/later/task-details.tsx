@@ -2,6 +2,7 @@
 
 import type { VNode } from 'preact'
 import { quoteForShell } from '../../../../base/index.ts'
+import { formatGridValues } from '../../../../base/values/index.ts'
 import {
   ago,
   formatReasonSentence,
@@ -15,7 +16,7 @@ import {
   replaceIdsWithNames,
   waitingReasons,
 } from '../../../overview/render/index.ts'
-import type { TaskContent } from '../../spec.ts'
+import type { TaskContent, TaskRetries } from '../../spec.ts'
 import { ActionButton, callAndDescribeResult, StopTaskButton } from '../actions.tsx'
 import { buildDialogLink, usePolledCall } from '../live.ts'
 import { TextWithCode } from '../parts.tsx'
@@ -27,6 +28,7 @@ import { TaskOutput } from './output.tsx'
 import { DialogHeading, EventTimeline, FactList, MESH_QUERY_OPTIONS, NodeErrorBanner } from './parts.tsx'
 import { QueueButtons } from './queue-buttons.tsx'
 import { ResultFiles } from './results.tsx'
+import { Sweep } from './sweep.tsx'
 import { PaginatedTaskList } from './task-list.tsx'
 
 const NO_RIGHT =
@@ -35,7 +37,7 @@ const NO_RIGHT =
 export function TaskDetails({ taskId, scene }: { taskId: string; scene: DashboardContext }): VNode {
   const { view, time, may } = scene
   const { value, failure } = usePolledCall('task', { taskId }, MESH_QUERY_OPTIONS)
-  const { task: listed, content } = value ?? {}
+  const { task: listed, content, retries } = value ?? {}
   // Fall back to the overview's entry, which exists even if the task's machine does not share task details.
   const seen = [...view.tasks, ...view.ended].find((one) => one.taskId === taskId)
   const task = listed ?? seen
@@ -48,6 +50,8 @@ export function TaskDetails({ taskId, scene }: { taskId: string; scene: Dashboar
     Keeper: typedOn && task?.submitter,
     Task: taskId,
     'Member of': partOf && <a href={buildDialogLink('task', partOf)}>task {partOf}</a>,
+    Retried: retries && <a href={buildDialogLink('task', retries.newest)}>as task {retries.newest}</a>,
+    Values: content?.detail.values && formatGridValues(content.detail.values),
     Command: content && <code class="lines">{quoteForShell(content.detail.argv)}</code>,
     Error: content?.detail.error && <TextWithCode text={content.detail.error} />,
     ...listHints(content, scene),
@@ -58,7 +62,7 @@ export function TaskDetails({ taskId, scene }: { taskId: string; scene: Dashboar
     <>
       <DialogHeading title={task?.name ?? 'Task'}>
         {task && <StopTaskButton task={task} scene={scene} />}
-        {listed && <RunAgain task={listed} scene={scene} />}
+        {listed && <RunAgain task={listed} retries={retries} scene={scene} />}
       </DialogHeading>
       {elsewhere === undefined && <NodeErrorBanner failure={failure} />}
       {source === 'worker' && (
@@ -68,8 +72,9 @@ export function TaskDetails({ taskId, scene }: { taskId: string; scene: Dashboar
       <FactList of={facts} />
       {listed && <QueueButtons task={listed} scene={scene} />}
       {content === undefined && seen?.state === 'queued' && <ReasonList of={waitingReasons(seen, view)} />}
-      {hasResults && <MetricCurvesChart key={listed.state} taskIds={[taskId]} />}
-      {hasMembers && (
+      {listed?.array && <Sweep taskId={taskId} />}
+      {hasResults && !listed.array && <MetricCurvesChart key={listed.state} taskIds={[taskId]} />}
+      {hasMembers && !listed?.array && (
         <section aria-label="Members">
           <h2>Members</h2>
           <PaginatedTaskList query={{ partOf: taskId }} scene={scene} />
@@ -116,9 +121,17 @@ function listHints(content: TaskContent | undefined, { view, may }: DashboardCon
   return hints
 }
 
-function RunAgain({ task, scene }: { task: ListedTask; scene: DashboardContext }): VNode | null {
+function RunAgain({
+  task,
+  retries,
+  scene,
+}: {
+  task: ListedTask
+  retries: TaskRetries | undefined
+  scene: DashboardContext
+}): VNode | null {
   const { taskId, name, array, isRepeatable } = task
-  if (!scene.may.runAgain || !isRepeatable) return null
+  if (!scene.may.runAgain || !isRepeatable || (retries && !array)) return null
   const button = (label: string, question: string, onlyFailed: boolean): VNode => {
     const run = (): Promise<string> =>
       callAndDescribeResult('retry', { taskId, onlyFailed }, (made) => {
@@ -127,7 +140,8 @@ function RunAgain({ task, scene }: { task: ListedTask; scene: DashboardContext }
       })
     return <ActionButton scene={scene} label={label} of={name} question={question} run={run} isHarmless />
   }
-  const isPartlyDone = array !== undefined && array.completed > 0 && array.completed < array.size
+  const isPartlyDone =
+    retries?.hasUnretried ?? (array !== undefined && array.completed > 0 && array.completed < array.size)
   return (
     <>
       {isPartlyDone &&

@@ -2,6 +2,7 @@
 
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
+import { formatGridValues } from '../../../../base/values/index.ts'
 import { ago, stateColour } from '../../../../cli/render/index.ts'
 import type { TaskCursor, TaskState } from '../../../../node/control/index.ts'
 import { formatMissingTasksNotice, type ListedTask } from '../../../overview/render/index.ts'
@@ -134,6 +135,7 @@ function Row({ task, isMember, ...list }: RowProps): VNode {
           <i class={`dot ${state === 'queued' ? 'hollow' : stateColour(state)}`} />
           <a href={buildDialogLink('task', taskId)}>{name}</a>{' '}
           {!isMember && <span class="command dim">{command}</span>}
+          {task.values && <p>{formatGridValues(task.values)}</p>}
           <p class="dim">
             {now} · {ago(scene.time - createdUnixMs)}
             {!isMember && ` from ${typedOn}`}
