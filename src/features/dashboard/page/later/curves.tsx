@@ -110,6 +110,16 @@ export function MetricCurvesChart({
 
 type Point = readonly [x: number, y: number]
 
+/** Where a line in SVG coordinates first crosses the upper or lower edge. */
+function findExit(points: readonly Point[]): Point | undefined {
+  const at = points.findIndex(([, y]) => y < 0 || y > SIDE)
+  const [inside, outside] = [points[at - 1], points[at]]
+  if (outside === undefined) return undefined
+  const [x, y] = outside
+  const edge = y < 0 ? 0 : SIDE
+  return [inside ? x - ((x - inside[0]) * (y - edge)) / (y - inside[1]) : x, edge]
+}
+
 function Plot({
   tasks,
   metric,
@@ -128,7 +138,7 @@ function Plot({
   // Browsers do not draw lines to coordinates such as 1e30.
   const place = (value: number, { from, span }: Range): number =>
     Math.round(Math.max(-FAR, Math.min(FAR, (value - from) / span)) * SIDE)
-  const exits = lines.map((points) => points.find(([, y]) => place(y, ys) < 0 || place(y, ys) > SIDE))
+  const exits = lines.map((points) => findExit(points.map(([x, y]) => [place(x, xs), place(y, ys)])))
   const axes = new Set(tasks.flatMap(({ curve }) => curve?.axis ?? []))
   return (
     <div class="plot">
@@ -160,8 +170,8 @@ function Plot({
             exit && (
               <i
                 key={tasks[at]?.taskId}
-                class={`exit ${styleOf(at)} ${exit[1] < ys.from ? 'down' : 'up'}`}
-                style={{ left: `${(100 * place(exit[0], xs)) / SIDE}%` }}
+                class={`exit ${styleOf(at)} ${exit[1] === 0 ? 'down' : 'up'}`}
+                style={{ left: `${(100 * exit[0]) / SIDE}%` }}
               />
             ),
         )}
