@@ -8,6 +8,8 @@ import type { Submission } from '../../src/node/submitter/submission.ts'
 import { SizedMesh } from './support/sized-mesh.ts'
 import { numbered, printed } from './support/task-scene.ts'
 
+const NO_MEMBERS = { membersOf: () => [] }
+
 let mesh: SizedMesh
 
 afterEach(() => mesh.judge())
@@ -255,7 +257,7 @@ describe('lines and machines', () => {
         .sort((a, b) => a.from - b.from)
         .map(({ argv }) => argv[2]),
     ).toEqual(['x100y', 'x$& {}y', 'x200y'])
-    expect(buildRetryRequest(record, { onlyFailed: true }, new Map()).array).toMatchObject({
+    expect(buildRetryRequest(record, { onlyFailed: true }, NO_MEMBERS).array).toMatchObject({
       indices: [[1, 3]],
       lines,
     })

@@ -20,6 +20,5 @@ export const anywhereFeature = defineFeature({
   tasksOfMesh: listRunningMeshTasks,
 })
 
-export { collectTasks } from './cli/tasks.ts'
 export type { TaskLookupService } from './node/index.ts'
 export { hasTakenEffect, listRetries, readMemberLabel, readSweep } from './sweep.ts'

@@ -144,12 +144,24 @@ export const listOfferTargets = (record: TaskRecord): readonly PeerId[] =>
     ? [record.attempt, ...listGroupRanks(record)].flatMap((one) => one?.peer ?? [])
     : []
 
-function planCoreClaims({ unplaced, candidates, policy, nowUnixMs }: ScanResult): readonly PlannedClaim[] {
+function planCoreClaims({
+  unplaced,
+  records,
+  candidates,
+  policy,
+  nowUnixMs,
+}: ScanResult): readonly PlannedClaim[] {
+  const successors = new Set(records.flatMap(({ taskId, placeUnixMs }) => (placeUnixMs ? taskId : [])))
   return unplaced.flatMap(({ task, priority, waitedMs, exclude }) => {
     const need = reservationOf(task.resources)
     if (need === undefined) return []
     const fromUnixMs = nowUnixMs - Math.max(0, waitedMs) + CLAIM_AFTER_MS
-    const claim = { taskId: Number(task.id), need, priority }
+    const claim = {
+      taskId: Number(task.id),
+      need,
+      priority,
+      ...(successors.has(task.id) && { isSuccessor: true }),
+    }
     return findWorkersToQueueAt(task, candidates, { ...policy, exclude }).map((peer) => ({
       claim,
       peer,

@@ -85,3 +85,14 @@ export function listDependents(taskId: TaskId, unfinished: readonly TaskRecord[]
   for (const one of found) for (const { record } of waiting.get(one.taskId) ?? []) found.add(record)
   return [...found]
 }
+
+/** A task, and all that it still waits for, directly or indirectly. */
+export function listAwaitedTasks(taskId: TaskId, tasks: Tasks): ReadonlySet<TaskId> {
+  const found = new Set([taskId])
+  for (const id of found) {
+    const { successor, endedUnixMs, after = [] } = tasks.get(id)?.task.record ?? {}
+    if (successor !== undefined) found.add(successor)
+    else if (endedUnixMs === undefined) for (const one of after) found.add(one.taskId)
+  }
+  return found
+}

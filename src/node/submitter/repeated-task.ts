@@ -10,7 +10,6 @@ import { collapseToRanges, expandRanges } from '../../base/values/index.ts'
 import {
   type Command,
   commandOf,
-  deriveMemberTaskId,
   isPastPlacement,
   listIncompleteIndices,
   pickArrayRequest,
@@ -20,16 +19,16 @@ import {
 import type { RetryRequest, RunRequest, TaskView } from '../control/views/task-view.ts'
 
 interface Tasks {
-  get(id: TaskId): { readonly task: { readonly record: TaskRecord } } | undefined
+  membersOf(id: TaskId): readonly { readonly task: { readonly record: TaskRecord } }[]
 }
 
 /** Whether a task waits, and nothing of it has run or may run yet. */
 export function isReplaceable(record: TaskRecord, tasks: Tasks): boolean {
-  const waits = (one: TaskRecord | undefined): boolean =>
-    one === undefined ||
+  const waits = (one: TaskRecord): boolean =>
     !(isPastPlacement(one) || one.starts > 0 || one.cancelRequested || one.attempt?.mayExecute)
   const { open = [], next = 0 } = record.array ?? {}
-  const members = open.map((position) => tasks.get(deriveMemberTaskId(record.taskId, position))?.task.record)
+  // After a crash, the journal may have members that the record of their array does not count yet.
+  const members = tasks.membersOf(record.taskId).map(({ task }) => task.record)
   return record.partOf === undefined && next === open.length && [record, ...members].every(waits)
 }
 

@@ -15,6 +15,8 @@ export async function steerTask(
   const submission = submitter.find(taskId)
   const { record } = submission.task
   if (isPastPlacement(record)) throw new CodedError('task.not_waiting', { taskId, state: record.state })
+  // A replaced array is still queued while its members end.
+  if (record.successor) throw new CodedError('task.not_waiting', { taskId, state: 'cancelled' })
   // A waiting member is not in the journal, so a change of its own would be lost in a restart.
   if (record.partOf !== undefined)
     throw new CodedError('task.queued_as_member', { taskId, whole: record.partOf })

@@ -36,7 +36,7 @@ import {
 import type { RunRequest } from '../control/views/task-view.ts'
 import type { RoleChecker } from '../roles/rights.ts'
 import { TaskArrayDriver } from './array-members.ts'
-import { followDependency } from './dependencies.ts'
+import { followDependency, listAwaitedTasks } from './dependencies.ts'
 import { EndedTasks } from './ended-tasks.ts'
 import { createRankOutputReader } from './group-output.ts'
 import { buildGroupTaskFields } from './group-request.ts'
@@ -166,7 +166,7 @@ export class Submitter {
     const { on, demand = {}, attached = true, fallback = 'local', traceparent, deadlineUnixMs } = request
     const { name, names, folder, mayBind, typedOn, model } = request
     this.checkSessionGpus(request)
-    const inherited = request.replaces && this.describeSuccessor(request.replaces)
+    const inherited = request.replaces && this.describeSuccessor(request.replaces, request.after)
     const work = buildTaskWork(request)
     const batch = buildBatchTaskFields(request)
     const replaced = this.listServersWithKey(serverKeyOf(demand.resources))
@@ -205,10 +205,18 @@ export class Submitter {
   }
 
   /** @throws CodedError `task.no_retry` */
-  private describeSuccessor(replaces: TaskId): Pick<NewTask, 'replaces' | 'placeUnixMs' | 'isHeld'> {
+  private describeSuccessor(
+    replaces: TaskId,
+    after: RunRequest['after'],
+  ): Pick<NewTask, 'replaces' | 'placeUnixMs' | 'isHeld'> {
     const { record } = this.find(replaces).task
     if (!isReplaceable(record, this))
       throw new CodedError('task.no_retry', { taskId: replaces, why: 'it has begun or ended meanwhile' })
+    const circular = after?.find(({ taskId }) => listAwaitedTasks(taskId, this).has(replaces))
+    if (circular !== undefined) {
+      const why = `it would wait for itself with \`--after ${circular.taskId}\``
+      throw new CodedError('task.no_retry', { taskId: replaces, why })
+    }
     return {
       replaces,
       placeUnixMs: record.placeUnixMs ?? record.createdUnixMs,

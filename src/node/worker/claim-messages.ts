@@ -18,6 +18,8 @@ const claimSchema = z.object({
   taskId: taskNumber,
   need: z.object({ cores: z.number().nonnegative(), memoryMib: z.number().nonnegative() }),
   priority: z.int().min(0).max(LIMITS.taskPriorityMax),
+  /** It has replaced a waiting task, and so queues before the later claims of its submitter. Workers before version 0.6 ignore this. */
+  isSuccessor: z.boolean().optional(),
   /** See `GpuRequest`. Only for a worker whose record has `gpus_held`. */
   gpus: z
     .object({

@@ -111,6 +111,16 @@ export class ReservationQueue {
     return ticket
   }
 
+  /** As `join`, but a new request comes before these tasks of its submitter. */
+  joinBefore(request: ReservationRequest, taskIds: readonly number[]): ReservationTicket {
+    const { submitter, taskId, priority } = request
+    const equals = taskIds.length === 0 ? [] : this.waiting.filter((one) => one.priority === priority)
+    const at = equals.findIndex((one) => one.submitter === submitter && taskIds.includes(one.taskId))
+    const next = equals[at]
+    if (next === undefined || this.find(submitter, taskId)) return this.join(request)
+    return this.join(request, { ...request, turn: ((equals[at - 1]?.turn ?? next.turn - 1) + next.turn) / 2 })
+  }
+
   /** Removes a waiting ticket from the queue, or releases the resources that a ticket holds. */
   leave(ticket: ReservationTicket): void {
     if (!this.holders.delete(ticket)) this.waiting = this.waiting.filter((one) => one !== ticket)

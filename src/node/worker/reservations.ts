@@ -292,9 +292,11 @@ export class ResourceReservations {
       [...this.tickets.values()].some((one) => one.taskId === taskId && one.submitter === submitter)
     const wanted = serves(submitter) ? request.claims.filter((one) => !isOffered(one)) : []
     // Enqueue the new claims before dropping the old ones, so that renewed claims keep their queue position.
-    const tickets = wanted.map(({ gpus, ...claim }, rank) =>
-      this.line.join(this.admit({ ...claim, submitter, gpus: gpus && { ...gpus, rank } })),
-    )
+    const tickets = wanted.map(({ gpus, isSuccessor, ...claim }, rank) => {
+      const request = this.admit({ ...claim, submitter, gpus: gpus && { ...gpus, rank } })
+      const later = isSuccessor ? wanted.slice(rank + 1).map(({ taskId }) => taskId) : []
+      return this.line.joinBefore(request, later)
+    })
     this.dropClaims(submitter)
     const { promise, resolve } = Promise.withResolvers<ClaimAnswer>()
     if (request.claims.length === 0) resolve(NO_ANSWER)

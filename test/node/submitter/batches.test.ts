@@ -6,6 +6,8 @@ import type { Submission } from '../../../src/node/submitter/submission.ts'
 import { deriveMemberTaskId } from '../../../src/task/index.ts'
 import { type Options, printed, TaskScene } from '../support/task-scene.ts'
 
+const NO_MEMBERS = { membersOf: () => [] }
+
 let scene: TaskScene
 
 beforeEach(async () => {
@@ -75,18 +77,18 @@ describe('populi retry', () => {
   it('repeats a single task with its options, and with --failed only one that did not complete', async () => {
     const options = { on: 'b', timeoutMs: 5000, env: { SEED: '7' } }
     const failed = await scene.finish(submit('fail 10', { ...options, deadlineUnixMs: inMs(9000) }))
-    const request = buildRetryRequest(failed, { onlyFailed: true }, new Map())
+    const request = buildRetryRequest(failed, { onlyFailed: true }, NO_MEMBERS)
     expect(request).toMatchObject({ ...options, argv: ['fail', '10'], array: undefined })
     expect(request.deadlineUnixMs).toBeUndefined()
     const completed = await scene.finish(submit('sleep 1'))
-    expect(() => buildRetryRequest(completed, { onlyFailed: true }, new Map())).toThrow('it has completed')
-    expect(buildRetryRequest(completed, { onlyFailed: false }, new Map()).argv).toEqual(['sleep', '1'])
+    expect(() => buildRetryRequest(completed, { onlyFailed: true }, NO_MEMBERS)).toThrow('it has completed')
+    expect(buildRetryRequest(completed, { onlyFailed: false }, NO_MEMBERS).argv).toEqual(['sleep', '1'])
   })
 
   it('refuses a task that would not do the same again', async () => {
     const record = await scene.finish(submit('fail 10'))
     const again = (change: object) => () =>
-      buildRetryRequest({ ...record, ...change }, { onlyFailed: false }, new Map())
+      buildRetryRequest({ ...record, ...change }, { onlyFailed: false }, NO_MEMBERS)
     const having = (field: object) => ({ work: { command: { argv: ['x'], env: {}, ...field } } })
     expect(again({ inputRead: 1 })).toThrow('standard input')
     expect(again({ schedule: { name: 'photos' } })).toThrow('populi schedule run photos')
@@ -176,7 +178,7 @@ describe('--array', () => {
   it('is repeated after its end, with the members that never began and without its dependency', async () => {
     const earlier = submit('fail 100')
     const one = submit('sleep 1', { ...array(5, 2), retries: 3, after: [endOf(earlier)] })
-    const again = ({ task }: typeof one) => buildRetryRequest(task.record, { onlyFailed: true }, new Map())
+    const again = ({ task }: typeof one) => buildRetryRequest(task.record, { onlyFailed: true }, NO_MEMBERS)
     expect(() => again(one)).toThrow('has not ended')
     await scene.finish(one)
     expect(again(one)).toMatchObject({ ...array(5, 2), retries: 3 })

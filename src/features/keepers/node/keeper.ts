@@ -53,7 +53,10 @@ type Verdict = z.infer<typeof verdictSchema>
 
 interface KeeperInit extends HandOverSideInit {
   readonly self: NodeId
-  readonly submitter: Pick<Submitter, 'get' | 'pools' | 'records' | 'unfinished' | 'describeAvoidedBy'>
+  readonly submitter: Pick<
+    Submitter,
+    'get' | 'membersOf' | 'pools' | 'records' | 'unfinished' | 'describeAvoidedBy'
+  >
   /** Submits the task on this node. Resolves once the task is in the journal. */
   readonly submit: (request: RunRequest) => Promise<unknown>
   /** Why this machine currently accepts no tasks from the given peer. */
