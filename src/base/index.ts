@@ -121,6 +121,17 @@ export { isServer, SERVER_KEY_PATTERN, serverKeyOf } from './server.ts'
 export { raceStaggered } from './side-by-side.ts'
 export { formatMemory, formatSize, SIZE_UNITS } from './size-text.ts'
 export {
+  CAUSED_BY_VARIABLE,
+  isListed,
+  isTaskKind,
+  kindOfView,
+  SELF_TEST_ENV,
+  TASK_KINDS,
+  type TaskKind,
+  type TaskTraits,
+  traitsOfView,
+} from './task-kinds.ts'
+export {
   includesTask,
   listTasksOfRanges,
   rangesOfDependencies,

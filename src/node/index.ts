@@ -48,7 +48,7 @@ export {
   samplesByOutcome,
 } from './events/metric-family.ts'
 export type { EventSink } from './events/node-events.ts'
-export { CAUSED_BY_VARIABLE, defaultTaskNameOf, readCausingRules } from './events/task-facts.ts'
+export { defaultTaskNameOf } from './events/task-facts.ts'
 export { buildPeerContext, type FeatureParts, type Host, type NodeFeature } from './host.ts'
 export { saveInvalidatedInvites } from './joining/expulsion-duties.ts'
 export { exchangeWordsForInvite } from './joining/invite-for-words.ts'

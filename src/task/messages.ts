@@ -239,6 +239,8 @@ export const executionOutcomeSchema = z.object({
   isCancelledHere: z.literal(true).optional(),
   /** Additive: the command was stopped because the owner of the worker uses its GPU. */
   isYielded: z.literal(true).optional(),
+  /** Additive: a terminal or a connection has run inside the task. */
+  wasEntered: z.literal(true).optional(),
   /** Additive: the kernel ended the command for lack of memory. */
   outOfMemory: z.literal(true).optional(),
   /** Additive: a reason code for what the worker has seen wrong in the command's use of GPUs, or in its Python environment. */

@@ -12,7 +12,7 @@ export const SCHEDULE_LIMITS = {
   scheduleWhyCharsMax: 300,
   /** Versions of a schedule that a rollback can return to, the present one included. Older ones are deleted. */
   scheduleVersionsMax: 5,
-  /** Ended runs that a schedule lists: two weeks of a nightly one. A machine keeps as many ended tasks of each schedule, and of each model that it starts, so that they do not displace other tasks. */
+  /** Ended runs that a schedule lists: two weeks of a nightly one. A machine keeps as many ended tasks of each schedule, of each model that it starts, and of ssh connections, so that they do not displace other tasks. */
   scheduleRunsKeptMax: 14,
   /** The longest time for which a missed run can still catch up: enough for a yearly schedule. */
   scheduleLateMsMax: 366 * 86_400_000,

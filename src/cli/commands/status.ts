@@ -40,6 +40,8 @@ export function addStatusCommand(cli: Cli, program: Command): void {
 function renderStatus(cli: Cli, status: StatusView, isWide: boolean): string {
   const { authority, role } = status
   const seen = countMembersByLabel(status, cli.io.stdout.isTerminal).filter(([, count]) => count > 0)
+  const countListed = (what: 'unfinishedTasks' | 'runningHere'): number =>
+    status[what] - (status.unlisted?.[what] ?? 0)
   const hidden = [
     ...INTERNAL_FIELDS,
     ...(authority.leader === undefined ? [] : ['authority', 'voters']),
@@ -61,7 +63,7 @@ function renderStatus(cli: Cli, status: StatusView, isWide: boolean): string {
       .map((one) => ['problem', problemText(one), 'yellow'] as const),
     ['log', `term ${authority.term}, commit ${authority.commitIndex}, applied ${authority.appliedIndex}`],
     ['members', seen.map(([member, count]) => `${count} ${member}`).join(', ')],
-    ['tasks', `${status.unfinishedTasks} unfinished, ${status.runningHere} running here`],
+    ['tasks', `${countListed('unfinishedTasks')} unfinished, ${countListed('runningHere')} running here`],
     ['remote', describeRemoteExecution(status)],
     ['gpus', withheldText(status), 'yellow'],
     ['clocks', clocksLine(status), 'yellow'],

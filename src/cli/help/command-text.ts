@@ -1,6 +1,7 @@
 /** The description that a command declares. Help, completion, manual pages and hints are all derived from it. */
 
 import type { Command } from 'commander'
+import { traitsOfView } from '../../base/index.ts'
 import { type Calls, type Client, CORE_CALLS, type TaskView } from '../../node/control/index.ts'
 import type { CliIo } from '../io.ts'
 
@@ -33,7 +34,7 @@ export const completeTaskIds =
   (fits: (task: TaskView) => boolean): CompletionSource =>
   async (clientOf) =>
     (await clientOf(CORE_CALLS).tasks())
-      .filter(fits)
+      .filter((task) => fits(task) && traitsOfView(task).listed !== 'on request')
       .map(
         ({ taskId, state, name, argv }): CompletionCandidate => [
           taskId,

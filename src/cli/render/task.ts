@@ -37,6 +37,7 @@ export function stateColour(state: TaskState): Colour {
 /** How the task ended; `undefined` while it is unfinished. */
 export function formatTaskOutcome(task: TaskView): string | undefined {
   if (task.error !== undefined) return task.error
+  if (task.state === 'cancelled' && task.reason === 'replaced') return 'replaced by a newer task'
   if (task.signal !== undefined) return `ended by ${task.signal}`
   if (task.exitCode !== undefined) return `exit code ${task.exitCode}`
   return task.endedUnixMs === undefined ? undefined : task.state

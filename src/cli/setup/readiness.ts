@@ -1,5 +1,5 @@
 /** `populi join --wait-ready`: waits until a newly joined node is operational. */
-import { CodedError, isErrorWithCode, LIMITS } from '../../base/index.ts'
+import { CodedError, isErrorWithCode, LIMITS, SELF_TEST_ENV } from '../../base/index.ts'
 import type { StatusView } from '../../node/control/index.ts'
 import { isMacos } from '../../os/index.ts'
 import type { Cli } from '../command.ts'
@@ -63,7 +63,14 @@ async function read({ client }: Cli): Promise<StatusView | string> {
 
 /** @returns true if the trial task completed, false if this machine cannot run one, or else the reason for the failure. */
 async function runTrial({ client }: Cli, nodeId: string, withinMs: number): Promise<boolean | string> {
-  const request = { name: 'trial', argv: ['true'], on: nodeId, cwd: undefined, env: {}, timeoutMs: undefined }
+  const request = {
+    name: 'trial',
+    argv: ['true'],
+    on: nodeId,
+    cwd: undefined,
+    env: SELF_TEST_ENV,
+    timeoutMs: undefined,
+  }
   try {
     const { taskId } = await client.submit(request)
     const { state, error } = await client.wait(taskId, AbortSignal.timeout(withinMs))

@@ -1,6 +1,6 @@
 /** Filters and sorts tasks for a query, and merges pages from several sources. */
 
-import { LIMITS } from '../../base/index.ts'
+import { isListed, LIMITS, traitsOfView } from '../../base/index.ts'
 import { formatGridValues } from '../../base/values/index.ts'
 import type {
   TaskCursor,
@@ -31,9 +31,13 @@ export const searchTextOf = ({ name = '', argv }: TaskView): string =>
 export const splitSearchWords = ({ text = '' }: TaskQuery): readonly string[] =>
   text.toLowerCase().match(/\S+/g) ?? []
 
-/** Whether the query is a general listing, not a search. Such listings omit stopped model servers, of which thousands can pile up overnight. */
-const isOverview = (query: TaskQuery): boolean =>
-  query.members !== 'all' && (query.name ?? query.idPrefix ?? splitSearchWords(query)[0]) === undefined
+/** Whether a query shows a task of this kind. A search shows all kinds. */
+export function isKindShown(task: TaskView, query: TaskQuery): boolean {
+  const traits = traitsOfView(task)
+  if (isListed(traits, task.state) || (query.name ?? query.idPrefix ?? splitSearchWords(query)[0]))
+    return true
+  return traits.listed === 'on request' ? query.onlyListed !== true : query.members === 'all'
+}
 
 export function matchesTaskQuery(task: TaskView, query: TaskQuery): boolean {
   const { states, sinceUnixMs = 0, name, idPrefix = '', node, members, partOf, before } = query
@@ -42,7 +46,7 @@ export function matchesTaskQuery(task: TaskView, query: TaskQuery): boolean {
   const isOwnLine = task.partOf === undefined || members === 'all' || task.source === 'worker'
   if (partOf === undefined ? !isOwnLine : task.partOf !== partOf) return false
   if (query.onlyRetries && task.retryOf === undefined) return false
-  if (task.model !== undefined && task.state === 'cancelled' && isOverview(query)) return false
+  if (!isKindShown(task, query)) return false
   // An array's own state is `queued` while its member tasks run. If those are not listed separately, let the array match `running` too.
   const state = task.reason === 'array_at_work' && members !== 'all' ? [task.state, 'running'] : [task.state]
   if (states?.some((one) => state.includes(one)) === false || endedUnixMs < sinceUnixMs) return false

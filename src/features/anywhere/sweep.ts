@@ -14,7 +14,7 @@ import type { ANYWHERE_CALLS } from './spec.ts'
 
 type Control = Pick<CoreClient, 'task'> & Pick<Client<typeof ANYWHERE_CALLS>, 'searchTasks'>
 
-export interface Sweep {
+interface Sweep {
   /** The first array, and then its retries and those of single members, the oldest first. */
   readonly tasks: readonly TaskView[]
   /** The members that exist so far, in the order of the first array. */

@@ -1,6 +1,6 @@
 /** The recap: which tasks failed, began again or completed while the user was away, and which results wait elsewhere (ADR 0108). */
 
-import { includesTask, LIMITS, type NodeId, rangesOfTask, unixMs } from '../../base/index.ts'
+import { includesTask, LIMITS, type NodeId, rangesOfTask, traitsOfView, unixMs } from '../../base/index.ts'
 import {
   ago,
   findWaitingResults,
@@ -38,7 +38,13 @@ export async function collectRecap(
     control.tasks(),
     listRetries(control, sinceUnixMs, mesh),
     ...STATE_GROUPS.map((states) =>
-      control.searchTasks({ mesh, states, sinceUnixMs: unixMs(sinceUnixMs), limit: LIMITS.taskPageMax }),
+      control.searchTasks({
+        mesh,
+        states,
+        onlyListed: true,
+        sinceUnixMs: unixMs(sinceUnixMs),
+        limit: LIMITS.taskPageMax,
+      }),
     ),
   ])
   const found = keepLastViews(pages.flatMap(({ tasks }) => tasks))
@@ -106,9 +112,10 @@ const keepLastViews = (tasks: readonly TaskView[]): readonly TaskView[] => [
   ...new Map(tasks.map((task) => [task.taskId, task])).values(),
 ]
 
-function isUnwatched({ attached, terminal, createdUnixMs, endedUnixMs }: TaskView): boolean {
+function isUnwatched(task: TaskView): boolean {
+  const { attached, createdUnixMs, endedUnixMs } = task
   const isShort = endedUnixMs !== undefined && endedUnixMs - createdUnixMs <= LIMITS.recapWatchedMsMax
-  return terminal !== true && !(attached && isShort)
+  return traitsOfView(task).isInRecap && !(attached && isShort)
 }
 
 const listNames = (tasks: readonly TaskView[]): string =>

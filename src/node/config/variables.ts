@@ -18,6 +18,7 @@ export const OBSOLETE_ENV_VARIABLES: Readonly<Record<string, string>> = {
 /** Known `POPULI_*` variables that are not settings: the data directory, secrets, and the variables that are passed to tasks. */
 const OTHER_VARIABLES: readonly string[] = [
   'POPULI_CAUSED_BY',
+  'POPULI_SELF_TEST',
   'POPULI_DATA_DIR',
   'POPULI_PROFILE',
   'POPULI_TRUST_VOLUME',

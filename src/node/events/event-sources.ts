@@ -19,6 +19,7 @@ import type { RejoinReason } from '../../store/index.ts'
 import {
   cancelLatencyMs,
   isFinal,
+  kindOfTask,
   type OfferRecord,
   type RunStateChange,
   type TaskHistoryEntry,
@@ -261,6 +262,7 @@ export class EventRecorder {
       signal,
       quiet,
       name: attempt.shared?.name ?? (attempt.work && defaultTaskNameOf(attempt.work)),
+      taskKind: kindOfTask(attempt),
       arrayIndex: arrayIndexOf(attempt.work),
       ranMs,
       runState,

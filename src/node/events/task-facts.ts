@@ -1,20 +1,18 @@
 /** Builds the task details that go into events. Events may reach other machines, so the details never include command arguments. */
 import { basename } from 'node:path'
-import { LIMITS } from '../../base/index.ts'
+import { CAUSED_BY_VARIABLE, LIMITS } from '../../base/index.ts'
 import { countNumbersInRanges } from '../../base/values/index.ts'
 import {
   commandOf,
   computeRunDurationMs,
   isFinal,
+  kindOfTask,
   listIncompleteIndices,
   type TaskHistoryEntry,
   type TaskRecord,
   type Work,
 } from '../../task/index.ts'
 import type { NewEvent } from './node-events.ts'
-
-/** Environment variable set for a command that a rule started. It lists the rules that led to the command, separated by spaces. */
-export const CAUSED_BY_VARIABLE = 'POPULI_CAUSED_BY'
 
 /** The base name of the program, or the name of the function. */
 export function defaultTaskNameOf(work: Work): string {
@@ -40,14 +38,21 @@ export function buildTaskEventDetail(
   const causedBy = readCausingRules(work)
   if (!isFinal(state) && state !== 'fallback') return { causedBy }
   const name = record.name ?? defaultTaskNameOf(work)
+  const taskKind = kindOfTask(record)
   const { array } = record
   if (array !== undefined) {
     const counts = {
       members: countNumbersInRanges(array.indices),
       incomplete: listIncompleteIndices(array).length,
     }
-    return { name, ranMs: Math.max(0, Math.round(atUnixMs - record.createdUnixMs)), ...counts, causedBy }
+    return {
+      name,
+      taskKind,
+      ranMs: Math.max(0, Math.round(atUnixMs - record.createdUnixMs)),
+      ...counts,
+      causedBy,
+    }
   }
   const ranMs = outcome?.ranMs ?? computeRunDurationMs(runs, atUnixMs)
-  return { name, ranMs, exitCode: outcome?.exitCode, arrayIndex: arrayIndexOf(work), causedBy }
+  return { name, taskKind, ranMs, exitCode: outcome?.exitCode, arrayIndex: arrayIndexOf(work), causedBy }
 }

@@ -89,6 +89,7 @@ import {
   buildRemoteAuthorityView,
   buildRemoteExecuteView,
   countMembers,
+  countUnlistedTasks,
   legacyNodeViews,
   listClockSkews,
   membershipExpiryWarnings,
@@ -218,6 +219,7 @@ export class CoreControlHandlers implements CoreHandlers {
         node.submitter.unfinishedCount +
         this.handedTasks().filter(({ endedUnixMs }) => endedUnixMs === undefined).length,
       runningHere: node.worker.running,
+      ...countUnlistedTasks(node.submitter.unfinished(), [...node.worker.attemptTable.live]),
       ...(guardian?.hasScope && {
         endedByRestart: [...node.worker.attemptTable.live].flatMap(({ task: { record } }) =>
           guardian.outlivesNode(executionIdOf(record)) ? [] : record.taskId,

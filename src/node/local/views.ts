@@ -3,6 +3,7 @@ import { CodedError, type NodeId, type PeerId, type Role, type UnixMs, unixMs } 
 import { formatLocalTime } from '../../base/values/index.ts'
 import type { AdminState, MemberView, NodeRecord } from '../../membership/index.ts'
 import type { RaftStatus } from '../../raft/index.ts'
+import { type OfferRecord, type TaskRecord, traitsOfTask } from '../../task/index.ts'
 import type { AuthorityStatusReply } from '../authority/authority-protocol.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { LeaseView } from '../control/views/lease-view.ts'
@@ -243,4 +244,16 @@ export function buildRemoteExecuteView({ remote, runsNoCommands }: NodeConfig): 
   if (!leaseGating) return { enabled: false, reason: 'lease_gating_disabled' }
   if (runsNoCommands) return { enabled: false, reason: 'worker_runs_no_commands' }
   return lends ? { enabled: true, reason: 'enabled' } : { enabled: false, reason: 'worker_refuses_remote' }
+}
+
+type TaskHolder = { readonly task: { readonly record: TaskRecord | OfferRecord } }
+
+export function countUnlistedTasks(
+  submitted: readonly TaskHolder[],
+  running: readonly TaskHolder[],
+): Pick<StatusView, 'unlisted'> {
+  const count = (all: readonly TaskHolder[]): number =>
+    all.filter(({ task }) => traitsOfTask(task.record).listed === 'on request').length
+  const unlisted = { unfinishedTasks: count(submitted), runningHere: count(running) }
+  return unlisted.unfinishedTasks + unlisted.runningHere === 0 ? {} : { unlisted }
 }

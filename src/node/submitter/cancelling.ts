@@ -1,6 +1,11 @@
 /** `populi cancel`: cancels a task and waits for it to end, unless its worker is unreachable. */
 import { CodedError, LIMITS } from '../../base/index.ts'
-import { deriveMemberTaskId, hasEndlessAttempts, isArrayRunning, uploadedFolderOf } from '../../task/index.ts'
+import {
+  deriveMemberTaskId,
+  downloadsAfterCancel,
+  isArrayRunning,
+  uploadedFolderOf,
+} from '../../task/index.ts'
 import type { CancelOptions } from '../control/views/task-view.ts'
 import type { Scheduler } from '../transport/ports.ts'
 import type { SubmissionTable } from './array-members.ts'
@@ -42,9 +47,9 @@ export async function cancelAndWait(
   }
   await submission.ended
   const { record } = submission.task
-  const downloads = uploadedFolderOf(record.work)?.checkpoint !== undefined || hasEndlessAttempts(record)
+  const downloads = uploadedFolderOf(record.work)?.checkpoint !== undefined || downloadsAfterCancel(record)
   if (!downloads || force || interrupt) return
-  // Checkpoints or a server's data that arrived after the cancel had returned would miss a deletion or a copy of their folder.
+  // Checkpoints, edits or a server's data that arrived after the cancel had returned would miss a deletion or a copy of their folder.
   const timeout = Promise.withResolvers<void>()
   const stopTimeout = scheduler.after(LIMITS.cancelledCheckpointsMsMax, timeout.resolve)
   await Promise.race([submission.home(), timeout.promise])

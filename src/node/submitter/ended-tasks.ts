@@ -1,15 +1,18 @@
 /** The ended tasks that a submitter keeps, and the order in which it drops them. */
 
 import { LIMITS, type TaskId } from '../../base/index.ts'
-import { arrayMemberPosition, type TaskRecord } from '../../task/index.ts'
+import { arrayMemberPosition, type TaskRecord, traitsOfTask } from '../../task/index.ts'
 import type { Submission } from './submission.ts'
 
 /** Number of old tasks that are removed in one write, which costs one sync. */
 const DROPPED_AT_ONCE = 50
 
-/** Returns the retention group of a scheduled or model task. These recur, so they are limited per group and cannot evict tasks submitted by users. */
-const seriesOf = ({ schedule, model }: TaskRecord): string | undefined =>
-  schedule ? `schedule ${schedule.name}` : model && `model ${model}`
+/** Returns the retention group of a task that recurs without its user. These are limited per group, so that they cannot evict his tasks. */
+function seriesOf(record: TaskRecord): string | undefined {
+  const { schedule, model } = record
+  if (traitsOfTask(record).listed === 'on request') return 'unlisted'
+  return schedule ? `schedule ${schedule.name}` : model && `model ${model}`
+}
 
 const isMember = ({ task }: Submission): boolean => task.record.partOf !== undefined
 

@@ -136,10 +136,11 @@ export function findRetriedDependencies(
 }
 
 function blockerOf(
-  { endedUnixMs, partOf, schedule, inputRead = 0 }: TaskRecord,
+  { endedUnixMs, successor, partOf, schedule, inputRead = 0 }: TaskRecord,
   { group, terminal, inside }: Command,
   isWaiting: boolean,
 ): string | undefined {
+  if (successor !== undefined) return `task ${successor} has replaced it, and can be retried instead`
   if (endedUnixMs === undefined && !isWaiting)
     return partOf ? `it has not ended, and only its array ${partOf} can be replaced` : 'it has not ended'
   if (schedule !== undefined)

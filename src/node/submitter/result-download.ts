@@ -15,6 +15,7 @@ import {
 import {
   buildDownloadState,
   type DownloadState,
+  downloadsAfterCancel,
   type EarlierAttempt,
   type FilesProgress,
   hasEndlessAttempts,
@@ -289,8 +290,10 @@ export class ResultDownload {
       const state = chooseStateWithoutDownload(record(), isAsked)
       if (isReplaced || (keepsData(record()) && state !== undefined))
         return told(buildDownloadState({ state: 'home' }))
-      const isTooLarge =
-        state === 'kept' && record().outcome?.files !== undefined && record().outcome?.cause !== 'cancelled'
+      const { outcome } = record()
+      const isWanted =
+        outcome?.cause !== 'cancelled' || (downloadsAfterCancel(record()) && !hasEndlessAttempts(record()))
+      const isTooLarge = state === 'kept' && outcome?.files !== undefined && isWanted
       if (state !== undefined && !isTooLarge) return told(buildDownloadState({ state, ...left() }))
       await this.placingCheckpoints?.catch(() => undefined)
       if (isTooLarge) told(buildDownloadState({ state: 'kept', ...left(await bringSmall()) }))
@@ -318,9 +321,9 @@ function chooseStateWithoutDownload(record: TaskRecord, isAsked: boolean): 'home
   if (outcome?.files === undefined) return isAsked ? undefined : 'kept'
   const { files, bytes, deleted, folders = 0 } = outcome.files
   if (files + deleted + folders === 0) return 'home'
-  // A cancel skips the download, so that the prompt returns at once. Small results still come after Ctrl-C, because the command may have saved its work, and from a server, which ends in no other way.
+  // A cancel skips the download, so that the prompt returns at once. Small results still come after Ctrl-C, because the command may have saved its work, and from a task that usually ends in no other way.
   const cancelledMax =
-    isInterrupted === true || hasEndlessAttempts(record) ? LIMITS.interruptedResultsBytesMax : -1
+    isInterrupted === true || downloadsAfterCancel(record) ? LIMITS.interruptedResultsBytesMax : -1
   // A command with checkpoints that handles SIGTERM has saved its work, and its logs belong to those checkpoints.
   const hasSaved = hasExitedItself(outcome) && uploadedFolderOf(work)?.checkpoint !== undefined
   const isKept =

@@ -12,6 +12,7 @@ import {
   findInterruptedFiles,
   hasTerminal,
   isPastPlacement,
+  kindOfTask,
   mayBeRunning,
   type OutputLog,
   readTaskPriority,
@@ -35,6 +36,7 @@ export function buildTaskView(record: TaskRecord): TaskView {
     taskId: record.taskId,
     argv: 'command' in record.work ? record.work.command.argv : [record.work.function.name],
     ...(record.name === undefined ? {} : { name: record.name }),
+    kind: kindOfTask(record),
     ...(partOf && { partOf }),
     ...(typedOn && { typedOn }),
     ...(values && { values }),
@@ -46,6 +48,7 @@ export function buildTaskView(record: TaskRecord): TaskView {
     ...(secrets && { secrets }),
     attached: record.attached,
     ...(hasTerminal(record.work) ? { terminal: true } : {}),
+    ...(outcome?.wasEntered && { wasEntered: true }),
     state: record.state,
     ...(hold && { waits: hold.detail }),
     ...(!isPastPlacement(record) && {

@@ -25,11 +25,8 @@ export class AttemptTable {
   }
 
   /** The live attempts that run inside the given attempt (`populi exec`). */
-  inside({ task: { record } }: WorkerAttempt): readonly WorkerAttempt[] {
-    const around = executionIdOf(record)
-    return [...this.live].filter(
-      ({ task }) => task.record.work && commandOf(task.record.work)?.inside === around,
-    )
+  inside(around: WorkerAttempt): readonly WorkerAttempt[] {
+    return [...this.live].filter((one) => isInside(one, around))
   }
 
   add(attempt: WorkerAttempt): void {
@@ -81,3 +78,6 @@ export class AttemptTable {
     return this.bySubmitter.keys()
   }
 }
+
+export const isInside = ({ task: { record } }: WorkerAttempt, around: WorkerAttempt): boolean =>
+  record.work !== undefined && commandOf(record.work)?.inside === executionIdOf(around.task.record)

@@ -60,6 +60,8 @@ export interface AttemptContext extends WorkerContext {
   readonly terminated: (attempt: WorkerAttempt) => void
   /** Called when the attempt has ended. Its result may not have reached the submitter yet. */
   readonly ended: (attempt: WorkerAttempt) => void
+  /** Called when a terminal or a connection has started, which may be inside another task. */
+  readonly entered: (attempt: WorkerAttempt) => void
   /** Called when the attempt is finished and can be removed. */
   readonly forget: (attempt: WorkerAttempt) => void
 }
@@ -67,6 +69,8 @@ export interface AttemptContext extends WorkerContext {
 export class WorkerAttempt {
   readonly task: OfferedTask
   readonly key: string
+  /** Whether a terminal or a connection has run inside it, since this node started. */
+  wasEntered = false
   private readonly context: AttemptContext
   private readonly logger: Logger
   private readonly watch: AttemptStopMonitor
@@ -496,8 +500,12 @@ export class WorkerAttempt {
       watch,
       onProgress: (progress) => this.send({ type: 'remote_task_files', ...this.names(), ...progress }),
       onTerminated: () => context.terminated(this),
-      onStarted: (pid) => this.handle({ type: 'started', pid, agoMs: since(this.earlier.startedAt) }),
-      onEnded: (outcome) => {
+      onStarted: (pid) => {
+        if (this.isInteractive) context.entered(this)
+        return this.handle({ type: 'started', pid, agoMs: since(this.earlier.startedAt) })
+      },
+      onEnded: (ended) => {
+        const outcome = this.wasEntered ? { ...ended, wasEntered: true as const } : ended
         // Close an interrupted command's output only when it ends, so that nothing it prints while saving its work is dropped.
         if (this.task.isSaving) this.output.close()
         void this.handle({ type: 'ended', outcome, agoMs: since(this.earlier.endedAt) })

@@ -36,7 +36,7 @@ import {
   type TaskOfferEnvelope,
 } from '../../task/index.ts'
 import type { StopTimer } from '../transport/ports.ts'
-import { AttemptTable } from './attempt-table.ts'
+import { AttemptTable, isInside } from './attempt-table.ts'
 import { executionIdOf } from './execution-spec.ts'
 import { FinishedOfferCache } from './finished-offers.ts'
 import { OfferJournal } from './offer-journal.ts'
@@ -62,7 +62,7 @@ const GIVEN_UP: ReadonlyMap<string, StopCause> = new Map([
 ])
 
 interface WorkerInit
-  extends Omit<AttemptContext, 'journal' | 'terminated' | 'ended' | 'forget' | 'taskAround'> {
+  extends Omit<AttemptContext, 'journal' | 'terminated' | 'entered' | 'ended' | 'forget' | 'taskAround'> {
   readonly journal: JournalStore
   readonly scope: string
   readonly reservations: ResourceReservations
@@ -110,6 +110,9 @@ export class Worker {
         if (!attempt.task.record.resources?.gpus || this.attemptTable.inside(attempt).length > 0) return
         this.closed.add(attempt)
         this.giveBack(attempt.task.record)
+      },
+      entered: (inner) => {
+        for (const one of this.attemptTable.live) one.wasEntered ||= isInside(inner, one)
       },
       ended: (attempt) => {
         this.attemptTable.hasEnded(attempt)

@@ -87,7 +87,7 @@ describe('the task that a person means', () => {
           unasked: [],
         }),
         own: (id) => own.find((one) => one.taskId === id),
-        isTyped: ({ name }) => name !== 'nightly',
+        isLast: ({ name }) => name !== 'nightly',
       },
       { typed, ends },
     )
@@ -114,7 +114,7 @@ describe('the task that a person means', () => {
 test('a member on another machine is found by its whole id, however short that is', async () => {
   const tasks = [task(4500, 1), task(4501, 2, { partOf: taskId('4500') })]
   const search = async (query: TaskQuery) => ({ ...selectTaskPage(tasks, query), unasked: [] })
-  const sources = { mesh: true, search, own: () => undefined, isTyped: () => true }
+  const sources = { mesh: true, search, own: () => undefined, isLast: () => true }
   const find = async (typed: string) => (await findTask(sources, { typed, ends: false })).task.taskId
   expect([await find('4501'), await find('450')]).toEqual(['4501', '4500'])
 })

@@ -43,7 +43,7 @@ test('pipes and --json keep the whole id', async () => {
 test('the short id is accepted, and an ambiguous one is refused with the candidates', async () => {
   const search = async (query: Parameters<typeof control.searchTasks>[0]) => control.searchTasks(query)
   const find = (typed: string) =>
-    findTask({ mesh: true, search, own: () => undefined, isTyped: () => true }, { typed, ends: true })
+    findTask({ mesh: true, search, own: () => undefined, isLast: () => true }, { typed, ends: true })
   expect((await find('12345678')).task.taskId).toBe(ARRAY)
   await expect(find('22222222')).rejects.toThrow(new RegExp(`(?=.*${TWINS[0]})(?=.*${TWINS[1]})`))
 })

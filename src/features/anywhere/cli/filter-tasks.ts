@@ -1,4 +1,4 @@
-import { CodedError, invalidInput, LIMITS, TASK_STATES } from '../../../base/index.ts'
+import { CodedError, invalidInput, LIMITS, TASK_STATES, traitsOfView } from '../../../base/index.ts'
 import type { Cli, TaskFilters } from '../../../cli/index.ts'
 import { readShownState } from '../../../cli/render/index.ts'
 import type { TaskView } from '../../../node/control/index.ts'
@@ -32,21 +32,20 @@ export async function filterTasks(
     .filter(({ node, queuedFor }) => worker === undefined || (queuedFor ?? node) === worker)
     .filter((task) => state?.includes(readShownState(task)) ?? true)
     // A script that runs as a task must not wait for itself.
-    .filter(
-      ({ taskId, schedule, model }) =>
-        (schedule ?? model) === undefined && taskId !== cli.io.env['POPULI_TASK_ID'],
-    )
+    .filter(({ taskId }) => taskId !== cli.io.env['POPULI_TASK_ID'])
   const [silent] = unasked
   if (matching.length === 0 && origin !== self && silent !== undefined)
     throw new CodedError('net.peer_unreachable', { peer: silent.node })
-  const endless = matching.filter(({ terminal, restartsAlways }) => terminal || restartsAlways)
-  if (endless.some(({ endedUnixMs }) => endedUnixMs === undefined) && !cli.json) {
-    const names = endless.map((task) => `${task.taskId} (${nameOfTask(task)})`).join(', ')
+  const spared = matching.filter(
+    (task) => task.endedUnixMs === undefined && traitsOfView(task).isLast && !traitsOfView(task).isInAll,
+  )
+  if (spared.length > 0 && !cli.json) {
+    const names = spared.map((task) => `${task.taskId} (${nameOfTask(task)})`).join(', ')
     await cli.tell(`shells and servers are left out: ${names}`)
   }
   const ids = new Set(matching.map(({ taskId }) => taskId))
   return matching
-    .filter((task) => !endless.includes(task) && !(task.partOf && ids.has(task.partOf)))
+    .filter((task) => traitsOfView(task).isInAll && !(task.partOf && ids.has(task.partOf)))
     .reverse()
 }
 

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { LIMITS, quoteForShell, TASK_STATES, unixMs } from '../../../base/index.ts'
+import { kindOfView, LIMITS, quoteForShell, TASK_STATES, traitsOfView, unixMs } from '../../../base/index.ts'
 import {
   addCommand,
   type Cli,
@@ -61,7 +61,7 @@ export function addTasksCommand(cli: Cli, program: Command): void {
   })
     .argument('[words...]', 'list only tasks whose name or command contains all of these')
     .option('--mesh', 'list the tasks of all machines')
-    .option('--all', `list up to ${MANY_LISTED} tasks that have ended`)
+    .option('--all', `list up to ${MANY_LISTED} tasks that have ended, and ssh connections too`)
     .option(
       '--state <state>',
       `list only tasks in this state (${TASK_STATES.join(', ')}); can be repeated`,
@@ -87,7 +87,7 @@ async function list(cli: Cli, options: TasksOptions, words: readonly string[]): 
   const { all, state, mesh = false, members } = options
   const isMany = all === true || state !== undefined || members !== undefined
   const { limit = isMany ? MANY_LISTED : ENDED_LISTED } = options
-  const query = await buildTaskQuery(cli, options, words)
+  const query = { ...(await buildTaskQuery(cli, options, words)), onlyListed: !(all || cli.json) }
   const states = state ?? TASK_STATES
   const [unfinished, ended] = await Promise.all([
     collectTasks(
@@ -188,8 +188,7 @@ function columns(now: number, tasks: readonly TaskView[], isMesh: boolean): read
     },
     {
       title: 'COMMAND',
-      cell: (task) =>
-        `${task.name === undefined ? '' : `${nameWithValues(task)}: `}${quoteForShell(task.argv)}`,
+      cell: (task) => `${task.name === undefined ? '' : `${nameWithValues(task)}: `}${formatCommand(task)}`,
     },
   ]
 }
@@ -200,3 +199,7 @@ function formatShortOutcome(task: TaskView, now: number): string | undefined {
   const node = waiting?.node ?? (hasArrivingResults(task, now) ? task.node : undefined)
   return node === undefined ? outcome : `files still on ${node}; ${outcome}`
 }
+
+/** The command of an unlisted task is none that its user has typed. */
+const formatCommand = (task: TaskView): string =>
+  traitsOfView(task).listed === 'on request' ? kindOfView(task) : quoteForShell(task.argv)

@@ -9,7 +9,13 @@ import type {
   TaskView,
 } from '../../../node/control/index.ts'
 import { executionIdOf, type Host, readTaskLog, sleep, type WorkerAttempt } from '../../../node/index.ts'
-import { commandOf, functionCallOf, isTaskEndingCause, type OfferRecord } from '../../../task/index.ts'
+import {
+  commandOf,
+  functionCallOf,
+  isTaskEndingCause,
+  kindOfTask,
+  type OfferRecord,
+} from '../../../task/index.ts'
 import { buildEmptyTaskDetail } from '../listing.ts'
 
 const POLL_MS = 200
@@ -63,6 +69,7 @@ export class WorkerTaskCalls {
       source: 'worker',
       submitter,
       name: shared?.name,
+      kind: kindOfTask(record),
       partOf: shared?.part_of,
       typedOn: shared?.typed_on,
       argv: command?.argv ?? [(work && functionCallOf(work)?.name) ?? ''],

@@ -1,13 +1,7 @@
 import { join } from 'node:path'
+import { traitsOfView } from '../../../base/index.ts'
 import type { TaskView } from '../../../node/control/index.ts'
-import {
-  buildTaskView,
-  createNoSuchNodeError,
-  type FeatureParts,
-  type Host,
-  readCausingRules,
-} from '../../../node/index.ts'
-import { commandOf } from '../../../task/index.ts'
+import { buildTaskView, createNoSuchNodeError, type FeatureParts, type Host } from '../../../node/index.ts'
 import type { ANYWHERE_CALLS } from '../spec.ts'
 import { TaskCallForwarder } from './forwarding.ts'
 import { TaskHistory } from './history.ts'
@@ -31,12 +25,8 @@ export function create(host: Host): FeatureParts<typeof ANYWHERE_CALLS, TaskLook
   const known = new LocalTaskLookup(host, history)
   const mesh = new MeshTaskLookup(host, known)
   const forwarding = new TaskCallForwarder(host, known, mesh)
-  const isTyped = ({ taskId, typedOn = host.identity.nodeId }: TaskView): boolean => {
-    const { schedule, model, work } = host.node.submitter.get(taskId)?.task.record ?? {}
-    const isDerived =
-      (schedule ?? model ?? readCausingRules(work) ?? (work && commandOf(work)?.inside)) !== undefined
-    return typedOn === host.identity.nodeId && !isDerived
-  }
+  const isLast = (task: TaskView): boolean =>
+    (task.typedOn ?? host.identity.nodeId) === host.identity.nodeId && traitsOfView(task).isLast
   const search: MeshTaskLookup['search'] = async (query) => {
     const node = query.node && host.core.existing(query.node)
     if (node && !host.registry.everyone().some(({ nodeId }) => nodeId === node))
@@ -52,7 +42,7 @@ export function create(host: Host): FeatureParts<typeof ANYWHERE_CALLS, TaskLook
             {
               mesh: mesh.mayAsk,
               search: (query) => mesh.search(query, timeoutMs),
-              isTyped,
+              isLast,
               own: (id) => known.get(id, 'here'),
             },
             request,

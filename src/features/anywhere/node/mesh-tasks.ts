@@ -26,7 +26,13 @@ import {
 import { type Host, sleep } from '../../../node/index.ts'
 import { jsonBodyCodec, peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
-import { abridgeTaskView, mergeTaskPages, rankTaskSource, type TaskPageSlice } from '../listing.ts'
+import {
+  abridgeTaskView,
+  isKindShown,
+  mergeTaskPages,
+  rankTaskSource,
+  type TaskPageSlice,
+} from '../listing.ts'
 import type { LocalTaskLookup } from './known-tasks.ts'
 
 const LIST = peerRequest('tasks.list', {
@@ -116,7 +122,9 @@ export class MeshTaskLookup {
       next,
       tasks: tasks
         .map((task) => ({ ...task, submitter: task.submitter ?? from }))
-        .filter((task) => !(mayLagBehindSubmitter(task) && pages.has(task.submitter))),
+        .filter((task) => !(mayLagBehindSubmitter(task) && pages.has(task.submitter)))
+        // Nodes before version 0.6 list all kinds.
+        .filter((task) => isKindShown(task, query)),
     }))
     return { ...mergeTaskPages(told, query.limit), unasked: [...unasked, ...hidden] }
   }

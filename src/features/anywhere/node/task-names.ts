@@ -19,8 +19,8 @@ interface NameSources {
   readonly mesh: boolean
   search(query: TaskQuery): Promise<TaskPage>
   own(id: TaskId): TaskView | undefined
-  /** Whether a user started the task on this machine. False for automatic tasks and for commands inside other tasks. */
-  isTyped(task: TaskView): boolean
+  /** Whether the task was typed on this machine, and is of a kind that `last` can mean. */
+  isLast(task: TaskView): boolean
 }
 
 interface Found {
@@ -50,7 +50,9 @@ export async function findTask(sources: NameSources, { typed, ends }: TaskLookup
   }
   // Array members have names such as `sweep[3]`.
   const named =
-    typed === 'last' ? {} : ({ name: typed, members: typed.endsWith(']') ? 'all' : 'folded' } as const)
+    typed === 'last'
+      ? { onlyListed: true }
+      : ({ name: typed, members: typed.endsWith(']') ? 'all' : 'folded' } as const)
   const unfinished = ends ? await search({ ...named, states: UNFINISHED }) : undefined
   if (unfinished?.tasks.length) return onlyOne(typed, unfinished)
   return onlyOne(typed, await search({ ...named, limit: ends ? LISTED_MAX : 1 }))
@@ -58,8 +60,8 @@ export async function findTask(sources: NameSources, { typed, ends }: TaskLookup
 
 async function lastTyped(sources: NameSources): Promise<TaskView | undefined> {
   for (let before: TaskPage['next']; ; ) {
-    const { tasks, next } = await sources.search({ before, limit: 100 })
-    const task = tasks.find(sources.isTyped)
+    const { tasks, next } = await sources.search({ before, onlyListed: true, limit: 100 })
+    const task = tasks.find(sources.isLast)
     if (task !== undefined || next === undefined) return task
     before = next
   }

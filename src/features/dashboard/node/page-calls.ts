@@ -145,6 +145,7 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<DashboardApi[C
     const { tasks, ...page } = await allowed(asked, 'searchTasks').searchTasks({
       ...query,
       mesh: seesMesh(asked),
+      onlyListed: true,
       limit: LIMITS.pageTasksMax,
       [seesCommands ? 'text' : 'name']: text || undefined,
     })

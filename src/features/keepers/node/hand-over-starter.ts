@@ -34,7 +34,7 @@ import {
 } from '../../../node/index.ts'
 import { findUsedOptions, requiredFeature } from '../../../node/task-options/index.ts'
 import { isTransientReason } from '../../../placement/index.ts'
-import { needsTrustedWorker } from '../../../task/index.ts'
+import { kindOfTask, needsTrustedWorker } from '../../../task/index.ts'
 import type { TaskLookupService } from '../../anywhere/index.ts'
 import { abridgeTaskView } from '../../anywhere/spec.ts'
 import { areNested } from '../../files/index.ts'
@@ -547,6 +547,7 @@ export class HandOverStarter {
       taskId,
       argv: request.argv,
       name: request.name,
+      kind: kindOfTask({ work: buildTaskWork(request), resources }),
       ...(isServer(resources) && { restartsAlways: true, server: serverKeyOf(resources) }),
       attached: false,
       state: 'queued',

@@ -11,6 +11,7 @@ import {
   serverKeyOf,
   type TaskId,
   toCodedError,
+  traitsOfView,
 } from '../../../base/index.ts'
 import {
   type Call,
@@ -228,13 +229,16 @@ export class KeeperTaskCallProxy {
     }
   }
 
-  /** Checkpoints or a server's data that arrived after the cancel had returned would miss a deletion or a copy of their folder. */
+  /** Checkpoints, edits or a server's data that arrived after the cancel had returned would miss a deletion or a copy of their folder. */
   private async downloadAfterCancel(id: TaskId): Promise<void> {
     const { downloads, handOvers, host } = this.init
     const entry = this.findHandOver(id)
     if (entry === undefined) return
-    const { folder, restartsAlways } = entry.task
-    const saves = restartsAlways || entry.request?.folder?.checkpoint !== undefined
+    const { folder, wasEntered } = entry.task
+    const saves =
+      wasEntered ||
+      traitsOfView(entry.task).filesAfterCancel === 'downloaded' ||
+      entry.request?.folder?.checkpoint !== undefined
     if (folder?.checkpoint?.home === undefined && !(saves && hasNewResults(entry))) return
     await Promise.race([
       downloads.now(entry).then(() => handOvers.sync(entry.keeper.peer)),

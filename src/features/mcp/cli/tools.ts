@@ -62,7 +62,9 @@ const READING = {
       search: lenientStringSchema.optional().describe('words that the name or the command must contain'),
     },
     run: async ({ cli }, { search }) => {
-      const page = await cli.clientOf(ANYWHERE_CALLS).searchTasks({ limit: TASKS_LISTED, text: search })
+      const page = await cli
+        .clientOf(ANYWHERE_CALLS)
+        .searchTasks({ limit: TASKS_LISTED, text: search, onlyListed: true })
       const newest = page.tasks.toSorted((one, other) => other.createdUnixMs - one.createdUnixMs)
       return {
         tasks: truncateAgentList(

@@ -29,6 +29,7 @@ export async function readTasks(
   const { tasks, next, unasked } = await cli.clientOf(ANYWHERE_CALLS).searchTasks({
     mesh: isAdmin,
     partOf,
+    onlyListed: true,
     limit: LIMITS.topTasksMax,
     text: filter.slice(0, LIMITS.taskSearchCharsMax) || undefined,
   })

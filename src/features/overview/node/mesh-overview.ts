@@ -27,6 +27,7 @@ import {
 } from '../../../node/index.ts'
 import { EMPTY_BODY, jsonBodyCodec, peerRequest, type Rpc } from '../../../node/peers/index.ts'
 import { ADMIN, type RoleChecker, SUBMITTING_ROLES } from '../../../node/roles/index.ts'
+import { traitsOfTask } from '../../../task/index.ts'
 import {
   type CancelRequest,
   type NodeOverviewReport,
@@ -134,10 +135,12 @@ export class MeshOverview {
       gpus: buildMeshGpuViews(members, gpus.facts)[0],
       usage: this.usage.read(clock.now()),
       hourOf: (uuid) => gpus.hours.of(uuid, clock.now()),
-      tasks: node.submitter.records(),
+      tasks: node.submitter.records().filter((record) => traitsOfTask(record).listed !== 'on request'),
       waiting: node.queue.waiting(LIMITS.overviewExplainedMax),
       guests: [...node.worker.attemptTable.live].flatMap(({ task }) =>
-        task.submitter === self.peerId ? [] : [task.record],
+        task.submitter === self.peerId || traitsOfTask(task.record).listed === 'on request'
+          ? []
+          : [task.record],
       ),
       nameOf: (peer) => node.orders.nameOf(peer) ?? peer,
       now: clock.wall(),

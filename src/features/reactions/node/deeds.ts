@@ -1,6 +1,7 @@
 /** Runs the actions of fired rules: notifications, speech, commands and admin orders. Counts them and records them in the audit log. */
 
 import {
+  CAUSED_BY_VARIABLE,
   type CodedError,
   invalidInput,
   LIMITS,
@@ -10,7 +11,7 @@ import {
 } from '../../../base/index.ts'
 import { formatDuration } from '../../../base/values/index.ts'
 import type { CoreClient } from '../../../node/control/index.ts'
-import { type AuditRecorder, CAUSED_BY_VARIABLE } from '../../../node/index.ts'
+import type { AuditRecorder } from '../../../node/index.ts'
 import type { EventDedupeClaim } from './claims.ts'
 import { buildEventEnv, type NotificationMessage } from './deliver.ts'
 import { RULE_OUTCOMES, type RuleEvaluation } from './judge.ts'

@@ -4,7 +4,7 @@
  */
 
 import { z } from 'zod'
-import { LIMITS } from '../../../base/index.ts'
+import { LIMITS, traitsOfView } from '../../../base/index.ts'
 import { setBoundedEntry, timestampEntriesSchema } from './memory.ts'
 import type { Rule } from './rule.ts'
 import {
@@ -297,6 +297,8 @@ function matches(
   if (SCHEDULE_END_EVENTS.includes(type)) return matchesRuleFilter(tasks, detail['schedule']?.toString())
   if (SERVER_EVENTS.includes(type)) return matchesRuleFilter(tasks, detail['name']?.toString())
   if (!TASK_END_EVENTS.includes(type)) return true
+  // A rule that names tasks asks for them, whatever their kind.
+  if (tasks.length === 0 && !traitsOfView({ kind: detail['taskKind']?.toString() }).notifies) return false
   return (
     matchesRuleFilter(tasks, detail['name']?.toString()) && Number(detail['ranMs'] ?? 0) >= ranLongerThanMs
   )

@@ -90,6 +90,8 @@ export const statusSchema = z.lazy(() =>
     unfinishedTasks: count,
     /** The number of tasks that are running on this node. */
     runningHere: count,
+    /** How many of these two counts are connections and self-tests. Absent if there are none. */
+    unlisted: optional(z.object({ unfinishedTasks: count, runningHere: count })),
     /** The tasks running here that a restart of the service would end. Absent if it would end all. */
     endedByRestart: list(count).optional(),
     remoteExecute: z.object({ enabled: z.boolean(), reason: text }),

@@ -91,6 +91,8 @@ export const taskSchema = z.object({
   argv: list(text),
   /** The name that the user gave the task. */
   name: optional(text),
+  /** Such as `job`, `shell`, `server` or `connection` (docs/reference/tasks.md). Nodes before version 0.6 omit it. */
+  kind: optional(text),
   /** True if the task ends when the CLI command that started it exits. False for a detached task (`populi submit`). */
   attached: z.boolean(),
   state: taskState,
@@ -155,6 +157,8 @@ export const taskSchema = z.object({
   secrets: optional(z.record(text, text).readonly()),
   /** Whether the command has a terminal. */
   terminal: optional(z.boolean()),
+  /** Whether somebody has worked inside the ended task, through a terminal or a connection. */
+  wasEntered: optional(z.boolean()),
   /** The reason code for the task's current state or placement (docs/reference/reasons.md). */
   reason: absent(text),
   createdUnixMs: unixMsField,

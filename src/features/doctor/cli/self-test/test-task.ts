@@ -1,4 +1,5 @@
 /** Runs one task of `populi doctor --test`. */
+import { SELF_TEST_ENV } from '../../../../base/index.ts'
 import type { Cli } from '../../../../cli/index.ts'
 import { findTaskFailureHint, formatTaskOutcome } from '../../../../cli/render/index.ts'
 import type { RunRequest, TaskView } from '../../../../node/control/index.ts'
@@ -34,7 +35,7 @@ export async function runTestTask(
     name: 'doctor-test',
     on: node,
     cwd: undefined,
-    env: {},
+    env: SELF_TEST_ENV,
     timeoutMs: TEST_TIMEOUT_MS,
     demand: { ...asked.demand, noWait: true },
   }

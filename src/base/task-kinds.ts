@@ -1,0 +1,84 @@
+/** The kinds of task, and how the rest of the product treats each. Code asks for a property, not for a kind (ADR 0131). */
+
+export interface TaskTraits {
+  /** Whether the word `last` can mean it. */
+  readonly isLast: boolean
+  /** Whether `--all` and the filters of `wait`, `cancel` and `logs` select it. */
+  readonly isInAll: boolean
+  /** When lists and counts for people have it. A search, `tasks --all` and JSON always do. */
+  readonly listed: 'always' | 'unless stopped' | 'on request'
+  /** Whether the recap of `status` and of the dashboard reports it. */
+  readonly isInRecap: boolean
+  /** Whether its end fires rules. */
+  readonly notifies: boolean
+  /** What happens to its files after a cancel. After any other end they are downloaded. */
+  readonly filesAfterCancel: 'kept' | 'downloaded'
+}
+
+const JOB: TaskTraits = {
+  isLast: true,
+  isInAll: true,
+  listed: 'always',
+  isInRecap: true,
+  notifies: true,
+  filesAfterCancel: 'kept',
+}
+const DERIVED: TaskTraits = { ...JOB, isLast: false, isInAll: false }
+const UNSEEN: TaskTraits = { ...DERIVED, listed: 'on request', isInRecap: false, notifies: false }
+
+export const TASK_KINDS = {
+  /** A command or function that ends by itself. */
+  job: JOB,
+  /** A command with a terminal. */
+  shell: { ...JOB, isInAll: false, isInRecap: false, filesAfterCancel: 'downloaded' },
+  /** A command with `--restart always`. */
+  server: { ...JOB, isInAll: false, filesAfterCancel: 'downloaded' },
+  /** The `sshd` of one connection. */
+  connection: UNSEEN,
+  /** A command of `populi exec`, which ends with the task around it. */
+  exec: { ...DERIVED, isInRecap: false },
+  /** A run of a schedule. */
+  scheduled: DERIVED,
+  /** A command that a rule has started. */
+  reaction: { ...JOB, isLast: false },
+  /** A model server that a request has started. Thousands can be stopped in a night. */
+  model: { ...DERIVED, listed: 'unless stopped' },
+  /** A test of `populi up` or `populi doctor`, which reports its result itself. */
+  self_test: UNSEEN,
+} as const satisfies Record<string, TaskTraits>
+
+export type TaskKind = keyof typeof TASK_KINDS
+
+export const isTaskKind = (word: unknown): word is TaskKind =>
+  typeof word === 'string' && Object.hasOwn(TASK_KINDS, word)
+
+/** Set for a command that a rule has started. It lists the rules that led to the command, separated by spaces. */
+export const CAUSED_BY_VARIABLE = 'POPULI_CAUSED_BY'
+/** Marks a self-test. Unlike a field of the request, a variable passes through nodes of any version. */
+export const SELF_TEST_ENV = { POPULI_SELF_TEST: '1' } as const
+
+/** What a list says about a task. Nodes before version 0.6 name no kind. */
+interface ListedFacts {
+  readonly kind?: string | undefined
+  readonly argv?: readonly string[]
+  readonly terminal?: boolean | undefined
+  readonly restartsAlways?: boolean | undefined
+  readonly schedule?: string | undefined
+  readonly model?: string | undefined
+}
+
+export function kindOfView({ kind, argv, terminal, restartsAlways, schedule, model }: ListedFacts): TaskKind {
+  if (isTaskKind(kind)) return kind
+  if (argv?.[2] === 'eval "$START_SSHD"') return 'connection'
+  if (model !== undefined) return 'model'
+  if (schedule !== undefined) return 'scheduled'
+  if (restartsAlways) return 'server'
+  return terminal ? 'shell' : 'job'
+}
+
+export const traitsOfView = (view: ListedFacts): TaskTraits => TASK_KINDS[kindOfView(view)]
+
+/** Whether a list for people has the task without being asked for it. */
+export function isListed({ listed }: TaskTraits, state: string): boolean {
+  return listed === 'always' || (listed === 'unless stopped' && state !== 'cancelled')
+}
