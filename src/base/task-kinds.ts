@@ -3,7 +3,7 @@
 export interface TaskTraits {
   /** Whether the word `last` can mean it. */
   readonly isLast: boolean
-  /** Whether `--all` and the filters of `wait`, `cancel` and `logs` select it. */
+  /** Whether `--all` and the filters of `wait`, `cancel` and `queue` select it. */
   readonly isInAll: boolean
   /** When lists and counts for people have it. A search, `tasks --all` and JSON always do. */
   readonly listed: 'always' | 'unless stopped' | 'on request'
@@ -42,7 +42,7 @@ export const TASK_KINDS = {
   /** A command that a rule has started. */
   reaction: { ...JOB, isLast: false },
   /** A model server that a request has started. Thousands can be stopped in a night. */
-  model: { ...DERIVED, listed: 'unless stopped' },
+  model: { ...DERIVED, listed: 'unless stopped', isInRecap: false },
   /** A test of `populi up` or `populi doctor`, which reports its result itself. */
   self_test: UNSEEN,
 } as const satisfies Record<string, TaskTraits>

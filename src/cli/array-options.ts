@@ -58,7 +58,8 @@ export async function applyArrayOptions(
   })
   if (grid !== undefined) {
     const whole = { ...request, array: { ...buildGrid(grid), ...limits } }
-    if (hasCommand) checkGrid(whole)
+    if (!hasCommand) return whole
+    checkGrid(whole)
     await cli.notices.print(listUnknownName(request.argv, grid))
     return whole
   }

@@ -241,8 +241,8 @@ export interface CliFeature extends SettingsContributor, TaskOptionsProvider {
     readSecrets: SecretReader,
     changes: RetryChanges | undefined,
   ): Promise<TaskView>
-  /** `populi retry --failed`: the numbers of the members whose later run has completed, or has not ended. */
-  listRetriedMembers?(cli: Cli, array: TaskView): Promise<readonly number[]>
+  /** The array and the retries of the sweep that an array belongs to, the oldest first. */
+  listSweepParts?(cli: Cli, array: TaskView): Promise<readonly SweepPart[]>
   /** `populi nodes`: the tasks that run in the mesh. */
   runningTasks?(cli: Cli): Promise<readonly { readonly node: string | undefined; readonly name: string }[]>
   /** For `populi down`: lists the work that stops when `node` is shut down. */
@@ -256,4 +256,13 @@ export interface CliFeature extends SettingsContributor, TaskOptionsProvider {
 export async function findFeatureNeed(cli: Cli, task: TaskView): Promise<string | undefined> {
   if (task.submitter === undefined || task.endedUnixMs !== undefined) return undefined
   return (await Promise.all(cli.features.map((one) => one.findNeed?.(cli, task)))).find(Boolean)
+}
+
+/** An array of a sweep, or the retry of one member. */
+export interface SweepPart {
+  readonly task: TaskView
+  /** It has not completed, but all that it lacks has a later run. */
+  readonly isRepeated: boolean
+  /** Its members that have a later run: their numbers, and whether that run has ended badly too. */
+  readonly rerun: readonly { readonly index: number; readonly hasFailed: boolean }[]
 }

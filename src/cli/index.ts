@@ -12,6 +12,7 @@ export {
   addParentCommand,
   Cli,
   type CliFeature,
+  type SweepPart,
   type TaskFilters,
   VERBOSE_OPTION,
 } from './command.ts'

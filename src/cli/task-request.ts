@@ -31,6 +31,7 @@ import {
   deadlineOptionParser,
   repeatableOptionParser,
 } from './options.ts'
+import { listNamedParts } from './sweep-parts.ts'
 import { type EnvAndSecretOptions, pickNonSecretVariables } from './variable-options.ts'
 
 /** The parsed task flags. Only the flags that CLI code reads directly are declared here. */
@@ -155,7 +156,12 @@ export async function resolveDependencies(cli: Cli, typed: Dependencies = []): P
   const after = new Map<TaskId, boolean>()
   for (const one of typed) {
     const id = await cli.task(one.typed)
-    after.set(id, one.anyEnd && after.get(id) !== false)
+    const parts = await listNamedParts(cli, one.typed, id)
+    const known = parts.filter(({ task }) => task.source !== 'history' || task.taskId === id)
+    for (const { task, isRepeated } of known.length > 0
+      ? known
+      : [{ task: { taskId: id }, isRepeated: false }])
+      after.set(task.taskId, (one.anyEnd || isRepeated) && after.get(task.taskId) !== false)
   }
   return after.size === 0 ? undefined : Array.from(after, ([taskId, anyEnd]) => ({ taskId, anyEnd }))
 }

@@ -20,7 +20,7 @@ export const addTaskSelection = (command: Command): Command =>
     )
     .option(
       '--all',
-      'take all unfinished tasks that were submitted on this machine, except shells, servers and runs of schedules',
+      'take all unfinished tasks that were submitted on this machine, except shells, connections, servers and runs of schedules',
     )
     .option('--from <node>', 'like --all, for the tasks that were submitted on that machine')
     .option(

@@ -60,7 +60,55 @@ describe.skipIf(compiler === undefined)('3 real nodes', () => {
     })
   })
 
+  it('a grid in a retry keeps the numbers of the old members, and the values of the other names', async () => {
+    const user = shell()
+    await user.does(`echo 'test $2 -lt 64 && echo "loss $(($1 + $2))"' >train.sh`)
+    await user.type(
+      'populi run --files --on attic --name z --grid a=1,2 --grid b=10,64 -- sh train.sh {a} {b}',
+    )
+    await user.does('populi wait -q $(populi retry --failed z --grid b=20)')
+    await user.does('populi wait -q $(populi retry z --grid b=10 --grid a=2,3)')
+    const { tasks } = JSON.parse(await user.out('populi best z --json'))
+    expect(tasks.map(({ name, value }: { name: string; value?: number }) => `${name} ${value}`)).toEqual([
+      'z[1] 11',
+      'z[3] 12',
+      'z[7] 13',
+      'z[5] 21',
+      'z[6] 22',
+      'z[2] null',
+      'z[4] null',
+    ])
+  })
+
   describe.each(['here', 'nas'])('with the keeper %s', (keeper) => {
+    it('the name of a sweep means all its retries for wait, retry --failed, --after and cancel', async () => {
+      const [user, f] = [shell(), `f-${keeper}`]
+      const where = `--on attic --keeper ${keeper}`
+      const gate = join(user.folder, 'gate')
+      const code = async (script: string) => (await user.type(script)).code
+      await user.does(
+        `populi submit ${where} --name ${f} --grid a=1,2,3 -- sh -c 'eval "\${DO:-false}" && echo loss {a}'`,
+      )
+      await user.does(`populi submit ${where} --name ${f}-report --after ${f} -- test -e ${gate}`)
+      expect(await code(`populi wait ${f} ${f}-report`)).toBe(1)
+      await user.does(`populi wait $(populi retry ${f} --array 1 --env DO=true)`)
+      expect(await code(`populi wait ${f}`)).toBe(1)
+
+      const slow = `populi retry '${f}[2]' --env DO='until [ -e ${gate} ]; do sleep 0.1; done'`
+      const single = await user.out(slow)
+      await user.until(`populi task ${single}`, 'running')
+      await user.does(`populi cancel ${f}`)
+      expect(await user.out(`populi task ${single} --json`)).toContain('"cancelled"')
+      await user.does(slow)
+      await user.does(`populi wait $(populi retry --failed ${f} --env DO=true)`)
+      const later = await user.out(
+        `populi retry ${f}-report; populi submit ${where} --after ${f} -- test -e ${gate}`,
+      )
+      for (const id of later.split('\n')) await user.until(`populi explain ${id}`, /waits for/)
+      await user.does(`touch gate; populi wait ${f} ${later.replace('\n', ' ')}`)
+      expect(await rank(user, f)).toEqual([1, 2, 3])
+    })
+
     it('best and status see one sweep through retries with other variables, options and commands', async () => {
       const [user, g] = [shell(), `g-${keeper}`]
       await user.does(`echo 'test $1 -le \${MAX:-2}; echo "loss $((10 * $1 + $2))"' >train.sh`)

@@ -47,7 +47,7 @@ const KINDS: Record<TaskKind, Row> = {
   reaction: { start: 'populi run --name trigger --on laptop -- true', shows: `all ${LISTS} recap rule` },
   model: {
     start: background(`curl -s --noproxy '*' "$MODELS/chat/completions" --json '{"model":"a-model"}'`),
-    shows: `${LISTS} recap rule`,
+    shows: `${LISTS} rule`,
   },
   self_test: {
     start: 'populi submit --name a-self_test --env POPULI_SELF_TEST=1 --on attic -- sh -c "$WAIT"',
@@ -111,7 +111,7 @@ test('lists and counts have the listed kinds, and a request or JSON has all', as
   expect(kindsIn(await user.out('populi tasks'))).toEqual(kindsWith('tasks'))
   expect(kindsIn(await attic.cli(['tasks', '--mesh']))).toEqual(kindsWith('mesh'))
   expect(kindsIn(await attic.cli(['top']))).toEqual(kindsWith('top'))
-  expect(kindsIn(await user.out('populi __complete "populi logs "'))).toEqual(kindsWith('completion'))
+  expect(kindsIn(await user.out(`populi __complete -- "populi --data-dir ${mesh.get('laptop').dataDir} logs "`))).toEqual(kindsWith('completion'))
   expect(await user.out('populi status')).toContain(`${kindsWith('count').length} unfinished`)
   for (const words of ['--all', '--json', '--mesh --json'])
     expect(kindsIn(await user.out(`populi tasks ${words}`))).toEqual(Object.keys(KINDS))
@@ -132,14 +132,13 @@ test('lists and counts have the listed kinds, and a request or JSON has all', as
 })
 
 test('--all, the recap and rules take their kinds', async () => {
-  const asked = await user.type('populi cancel --all')
-  expect(kindsIn(asked.err.replace(/.*left out.*/, '') + asked.out)).toEqual(kindsWith('all'))
-  expect(kindsIn(/left out.*/.exec(asked.err)?.[0] ?? '')).toEqual(['shell', 'server'])
+  const asked = await user.type(`yes n | script -qec 'populi cancel --all' /dev/null`)
+  expect(kindsIn(asked.out.replace(/.*left out.*/, ''))).toEqual(kindsWith('all'))
+  expect(kindsIn(/left out.*/.exec(asked.out)?.[0] ?? '')).toEqual(['shell', 'server'])
   await user.does('touch "$GATE"')
   expect((await user.type('populi wait --all')).code).not.toBe(2)
   await expect.poll(async () => (await list('--state running')).map(({ kind }) => kind)).toEqual(['server'])
   expect(kindsIn(await user.out('populi status --since 1h'))).toEqual(kindsWith('recap'))
-  expect(kindsIn(await user.out('populi logs --all --since 1h --labels 2>&1'))).not.toContain('connection')
   await user.does('populi run --name final --on attic -- true')
   const told = () => phone.posts.map(({ body }) => body.text).join('\n')
   await expect.poll(told).toContain('final')

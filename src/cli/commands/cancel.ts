@@ -10,6 +10,7 @@ import { listFileNotices } from '../render/file-notices.ts'
 import { readShownState } from '../render/queue.ts'
 import { formatTaskEndSentence } from '../render/task.ts'
 import { printable } from '../render/text.ts'
+import { isUnfinished, listNamedParts } from '../sweep-parts.ts'
 import { addTaskSelection, selectTasks, splitIntoIdBatches, type TaskSelection } from '../task-selection.ts'
 
 function idsIn(args: readonly string[]): readonly string[] | undefined {
@@ -74,7 +75,15 @@ function batchWaitingFirst(tasks: readonly TaskView[]): readonly (readonly strin
 /** Cancels one task and returns an exit code. Errors are printed instead of thrown, so that the other tasks are still cancelled. */
 async function cancel(cli: Cli, id: string, force: boolean, mayHaveEnded: boolean): Promise<number> {
   try {
-    const ended = await cli.client.cancel(await cli.task(id, true), force ? { force } : undefined)
+    const named = await cli.task(id, true)
+    const open = (await listNamedParts(cli, id, named)).filter(isUnfinished)
+    if (open.length > 0) {
+      const codes = await Promise.all(
+        open.map(({ task }) => cancel(cli, task.taskId, force, open.length > 1)),
+      )
+      return Math.max(...codes)
+    }
+    const ended = await cli.client.cancel(named, force ? { force } : undefined)
     await cli.answer(ended, (task) => formatTaskEndSentence(task))
     if (!mayHaveEnded)
       await cli.notices.print(

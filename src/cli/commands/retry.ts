@@ -4,11 +4,12 @@ import { type Notice, notice, present, type TaskId, toCodedError, tryOrUndefined
 import type { TaskView } from '../../node/control/index.ts'
 import { refuseConflictingOptions } from '../array-options.ts'
 import { addCommand, type Cli, findFeatureNeed, VERBOSE_OPTION } from '../command.ts'
-import { checkNodeSupportsOptions, isOlderNode } from '../older-node.ts'
+import { checkNodeSupportsOptions } from '../older-node.ts'
 import { listFileNotices, listUploadNotices } from '../render/file-notices.ts'
 import { findWaitingResults, formatDownloadSummary } from '../render/files.ts'
 import { formatKeeperNote } from '../render/task.ts'
 import { type RetryFlags, readRetryChanges, type TypedChanges } from '../retry-options.ts'
+import { isOpenFailure, listNamedParts, listSweepParts } from '../sweep-parts.ts'
 import { addTaskFlags } from '../task-request.ts'
 import { collectRetrySecrets } from '../variable-options.ts'
 
@@ -34,65 +35,20 @@ export function addRetryCommand(cli: Cli, program: Command): void {
         { '--force': force, '--env': options.env, '--env-file': options.envFile },
         '0.3',
       )
-      const task = await cli.task(id, force)
-      const typed = await readRetryChanges(cli, command, task, options, argv)
-      if (options.sameCode) return await repeatWithSameCode(cli, task, options, typed)
-      refuseConflictingOptions(
-        '--failed',
-        onlyFailed ? { '--array': options.array, '--each': options.each, '--grid': options.grid } : {},
-      )
-      const secrets = await collectRetrySecrets(cli, task, options, undefined, typed)
-      if (force === true) await giveUp(cli, task)
-      const begunUnixMs = cli.io.now()
-      const skips = onlyFailed ? await listRetriedMembers(cli, task) : []
-      const request = { onlyFailed, replacesWaiting: true, ...secrets }
-      const changes = skips.length > 0 ? { ...NO_CHANGES, ...typed.changes, skips } : typed.changes
-      const again = await (changes
-        ? cli.client.retryChanged(task, { ...request, changes })
-        : cli.client.retry(task, request))
-      await cli.answer(again, ({ taskId }) => `${taskId}\n`)
-      const { sent, inside } = again.folder ?? {}
-      // The new task exists already, so a failed lookup must not fail the command.
-      const old = await cli.client.task(task).catch(() => undefined)
-      const size = again.array?.size
-      const isFresh = (old?.folder?.home?.atUnixMs ?? 0) >= begunUnixMs
-      const isOrphan = old?.reason === 'dependency_failed' && again.afterRetries === undefined
-      const differences = [
-        id === task ? undefined : describeOtherFolder(again, cli.io.cwd),
-        isOrphan
-          ? 'does not wait for the tasks in --after; to wait, cancel it, retry those, and then retry it again'
-          : undefined,
-        again.folder?.isCopy
-          ? `has the files that ${again.typedOn} uploaded last to the keeper; \`populi retry ${task}\` on ${again.typedOn} would upload its edits`
-          : undefined,
-      ]
-      // The JSON of the new task does not show what it lacks from the old one.
-      await cli.notices.print(
-        [
-          old ? listMissingFiles(old, cli.io.now()) : [],
-          sent ? listUploadNotices(sent, inside) : [],
-          differences.flatMap((difference) => notice('task.retry_differs', { difference })),
-          old?.folder?.home?.state === 'home' && (isFresh || (old.restartsAlways && !old.server)) && !cli.json
-            ? listFileNotices(isFresh ? old : { ...old, folder: { ...old.folder, home: undefined } })
-            : [],
-        ].flat(),
-      )
-      const lines = [
-        old?.successor === again.taskId &&
-          `the new task has the place of task ${task}, which had not started`,
-        // A name can mean the small array that `retry --failed` has made.
-        size && `the new array has ${size} ${size === 1 ? 'member' : 'members'}`,
-        old && isFresh && formatDownloadSummary(old),
-        again.afterRetries &&
-          `the new task comes after task ${again.afterRetries.join(', ')}, the retry of its --after`,
-        again.noKeeper
-          ? `this machine has to stay on, because no other machine keeps the task (${again.noKeeper})`
-          : again.typedOn &&
-            !again.folder?.isCopy &&
-            !cli.json &&
-            ((await findFeatureNeed(cli, again)) ?? formatKeeperNote(again)),
-      ]
-      for (const line of cli.json ? [] : lines) if (line) await cli.say(`populi: ${line}\n`)
+      const named = await cli.task(id, force)
+      const failures = onlyFailed ? (await listNamedParts(cli, id, named)).filter(isOpenFailure) : []
+      for (const { task, rerun } of failures)
+        await retry(cli, command, id, task.taskId, {
+          ...options,
+          argv,
+          skips: rerun.map(({ index }) => index),
+        })
+      if (failures.length === 0)
+        await retry(cli, command, id, named, {
+          ...options,
+          argv,
+          skips: onlyFailed ? await listRetriedMembers(cli, named) : [],
+        })
     },
   })
     .argument('<id>', 'id or name of a task or array that has ended or still waits, or `last`')
@@ -109,12 +65,80 @@ export function addRetryCommand(cli: Cli, program: Command): void {
   addTaskFlags(cli, command, 'submit').option(...VERBOSE_OPTION)
 }
 
+/** @param id the word that has selected the task. */
+async function retry(
+  cli: Cli,
+  command: Command,
+  id: string,
+  task: TaskId,
+  options: RetryOptions & { readonly argv: readonly string[]; readonly skips: readonly number[] },
+): Promise<void> {
+  const { failed: onlyFailed = false, force, argv, skips } = options
+  const typed = await readRetryChanges(cli, command, task, options, argv)
+  if (options.sameCode) return await repeatWithSameCode(cli, task, options, typed)
+  refuseConflictingOptions('--failed', onlyFailed ? { '--array': options.array, '--each': options.each } : {})
+  const secrets = await collectRetrySecrets(cli, task, options, undefined, typed)
+  if (force === true) await giveUp(cli, task)
+  const begunUnixMs = cli.io.now()
+  const request = { onlyFailed, replacesWaiting: true, ...secrets }
+  const changes =
+    skips.length > 0 || (onlyFailed && typed.changes)
+      ? { ...NO_CHANGES, ...typed.changes, skips }
+      : typed.changes
+  const again = await (changes
+    ? cli.client.retryChanged(task, { ...request, changes })
+    : cli.client.retry(task, request))
+  await cli.answer(again, ({ taskId }) => `${taskId}\n`)
+  const { sent, inside } = again.folder ?? {}
+  // The new task exists already, so a failed lookup must not fail the command.
+  const old = await cli.client.task(task).catch(() => undefined)
+  const size = again.array?.size
+  const isFresh = (old?.folder?.home?.atUnixMs ?? 0) >= begunUnixMs
+  const isOrphan = old?.reason === 'dependency_failed' && again.afterRetries === undefined
+  const differences = [
+    id === task ? undefined : describeOtherFolder(again, cli.io.cwd),
+    isOrphan
+      ? 'does not wait for the tasks in --after; to wait, cancel it, retry those, and then retry it again'
+      : undefined,
+    again.folder?.isCopy
+      ? `has the files that ${again.typedOn} uploaded last to the keeper; \`populi retry ${task}\` on ${again.typedOn} would upload its edits`
+      : undefined,
+  ]
+  // The JSON of the new task does not show what it lacks from the old one.
+  await cli.notices.print(
+    [
+      old ? listMissingFiles(old, cli.io.now()) : [],
+      sent ? listUploadNotices(sent, inside) : [],
+      differences.flatMap((difference) => notice('task.retry_differs', { difference })),
+      old?.folder?.home?.state === 'home' && (isFresh || (old.restartsAlways && !old.server)) && !cli.json
+        ? listFileNotices(isFresh ? old : { ...old, folder: { ...old.folder, home: undefined } })
+        : [],
+    ].flat(),
+  )
+  const lines = [
+    old?.successor === again.taskId && `the new task has the place of task ${task}, which had not started`,
+    // A name can mean the small array that `retry --failed` has made.
+    size &&
+      `the new array has ${size} ${size === 1 ? 'member' : 'members'}${old?.successor && old.array && old.array.size !== size ? ` instead of ${old.array.size}` : ''}`,
+    old && isFresh && formatDownloadSummary(old),
+    again.afterRetries &&
+      `the new task comes after task ${again.afterRetries.join(', ')}, the retry of its --after`,
+    again.noKeeper
+      ? `this machine has to stay on, because no other machine keeps the task (${again.noKeeper})`
+      : again.typedOn &&
+        !again.folder?.isCopy &&
+        !cli.json &&
+        ((await findFeatureNeed(cli, again)) ?? formatKeeperNote(again)),
+  ]
+  for (const line of cli.json ? [] : lines) if (line) await cli.say(`populi: ${line}\n`)
+}
+
 const NO_CHANGES = { cwd: undefined, env: {}, on: undefined, timeoutMs: undefined }
 
+/** The members whose later run has completed, or has not ended. */
 async function listRetriedMembers(cli: Cli, id: TaskId): Promise<readonly number[]> {
-  const task = await cli.client.task(id)
-  if (task.array === undefined || (await isOlderNode(cli, '0.6'))) return []
-  return (await cli.features.find((one) => one.listRetriedMembers)?.listRetriedMembers?.(cli, task)) ?? []
+  const own = (await listSweepParts(cli, await cli.client.task(id))).find(({ task }) => task.taskId === id)
+  return own?.rerun.flatMap(({ index, hasFailed }) => (hasFailed ? [] : index)) ?? []
 }
 
 async function repeatWithSameCode(

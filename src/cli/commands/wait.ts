@@ -9,6 +9,7 @@ import { nameTask } from '../notice-printer.ts'
 import { listFileNotices } from '../render/file-notices.ts'
 import { formatTaskEndSentence, formatUnreachableWorker, listTaskNotices } from '../render/task.ts'
 import { listRepeatedStarts } from '../repeated-starts.ts'
+import { isOpenFailure, isUnfinished, listNamedParts, listSweepParts } from '../sweep-parts.ts'
 import {
   addEndedTaskSelection,
   addTaskSelection,
@@ -62,9 +63,12 @@ async function warnOfEarlierFailures(
   const filters = { ...selection, state: ['failed'], since: RECENT_HOURS * 3_600_000 } as const
   // The selection has already reported the machines that cannot be asked.
   const failed = await findFilteredTasks(cli, filters, words).catch(() => [])
-  const names = failed
-    .filter(({ attached, taskId }) => !attached && !counted.has(taskId))
-    .map(({ name, taskId }) => name ?? taskId)
+  const names: string[] = []
+  for (const task of failed.filter(({ attached, taskId }) => !attached && !counted.has(taskId))) {
+    const parts = await listSweepParts(cli, task).catch(() => [])
+    if (!parts.some((part) => part.task.taskId === task.taskId && part.isRepeated))
+      names.push(task.name ?? task.taskId)
+  }
   await cli.notices.print(notice('task.earlier_failures', { tasks: names.reverse(), hours: RECENT_HOURS }))
 }
 
@@ -79,11 +83,18 @@ export async function warnIfUnreachable(cli: Cli, id: TaskId): Promise<void> {
   if (away !== undefined) await cli.say(`populi: task ${id} waits for its machine: ${away}\n`)
 }
 
+async function findAwaitedTasks(cli: Cli, typed: string): Promise<readonly TaskId[]> {
+  const id = await cli.task(typed)
+  const parts = await listNamedParts(cli, typed, id)
+  const open = parts.filter((part) => isUnfinished(part) || isOpenFailure(part) || part === parts.at(-1))
+  return parts.length === 0 ? [id] : open.map(({ task }) => task.taskId)
+}
+
 async function wait(cli: Cli, ids: readonly string[], quiet: boolean, isNamed: boolean): Promise<number> {
   const leave = new AbortController()
   const progress = new ArrayProgress(cli)
   try {
-    const found = await Promise.all(ids.map((typed) => cli.task(typed)))
+    const found = (await Promise.all(ids.map((typed) => findAwaitedTasks(cli, typed)))).flat()
     if (!quiet) void progress.follow(found)
     let hasFolderless = false
     const notices: Notice[] = []

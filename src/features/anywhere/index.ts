@@ -2,7 +2,7 @@
 
 import { defineFeature } from '../feature.ts'
 import { filterTasks } from './cli/filter-tasks.ts'
-import { findTask, listRunningMeshTasks, shortenTaskIds } from './cli/find-task.ts'
+import { findTask, listRunningMeshTasks, listSweepParts, shortenTaskIds } from './cli/find-task.ts'
 import { addQueueCommand } from './cli/queue.ts'
 import { addTasksCommand } from './cli/tasks.ts'
 import { listTasksKeptBy } from './cli/tasks-of-expelled.ts'
@@ -16,6 +16,7 @@ export const anywhereFeature = defineFeature({
   endsWith: listTasksKeptBy,
   filterTasks,
   findTask,
+  listSweepParts,
   shortenTaskIds,
   tasksOfMesh: listRunningMeshTasks,
 })

@@ -23,7 +23,7 @@ export const nameOfTask = ({ name, argv: [program = ''] }: TaskView): string =>
   name ?? program.slice(program.lastIndexOf('/') + 1)
 
 export const nameWithValues = (task: TaskView): string =>
-  task.values ? `${nameOfTask(task)} ${formatGridValues(task.values)}` : nameOfTask(task)
+  `${nameOfTask(task)} ${formatGridValues(task.values ?? {})}`.trimEnd()
 
 export const searchTextOf = ({ name = '', argv }: TaskView): string =>
   `${name} ${argv.join(' ')}`.toLowerCase()

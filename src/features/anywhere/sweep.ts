@@ -2,6 +2,7 @@
 
 import { includesTask, LIMITS, MINUTE_MS, rangesOfTask, unixMs } from '../../base/index.ts'
 import { formatGridValues } from '../../base/values/index.ts'
+import type { SweepPart } from '../../cli/index.ts'
 import type {
   Client,
   CoreClient,
@@ -19,6 +20,8 @@ interface Sweep {
   readonly tasks: readonly TaskView[]
   /** The members that exist so far, in the order of the first array. */
   readonly members: readonly TaskView[]
+  /** Each run that a later one has superseded, with the newest run of its member. */
+  readonly superseded: readonly (readonly [TaskView, TaskView])[]
   /** The machines that have some of the members, and cannot be asked. */
   readonly unasked: readonly UnqueriedNode[]
 }
@@ -54,6 +57,7 @@ export async function readSweep(control: Control, array: TaskView): Promise<Swee
     new Map<string, string>(),
     [] as UnqueriedNode[],
   ]
+  const runs: TaskView[] = []
   for (const task of tasks) {
     const page =
       task.array && (await searchAll(control, { partOf: task.taskId, mesh: task.submitter !== undefined }))
@@ -67,10 +71,45 @@ export async function readSweep(control: Control, array: TaskView): Promise<Swee
       // A grid may have the same values twice.
       const own = page && newest.get(key)?.partOf === task.taskId ? `${key} ${readMemberLabel(run)}` : key
       keys.set(run.taskId, own)
+      runs.push(run)
       if (run.reason !== 'replaced' && (hasTakenEffect(run) || !newest.has(own))) newest.set(own, run)
     }
   }
-  return { tasks, members: [...newest.values()], unasked }
+  const superseded = runs.flatMap((run) => {
+    const last = newest.get(keys.get(run.taskId) ?? '')
+    return last === undefined || last === run ? [] : [[run, last] as const]
+  })
+  return { tasks, members: [...newest.values()], superseded, unasked }
+}
+
+const hasEndedBadly = ({ state }: TaskView): boolean => state === 'failed' || state === 'cancelled'
+
+export function splitSweep({ tasks, superseded, unasked }: Sweep): SweepPart[] {
+  if (unasked.length > 0) return []
+  const byPart = Map.groupBy(superseded, ([{ partOf, taskId }]) =>
+    tasks.some((one) => one.taskId === taskId) ? taskId : partOf,
+  )
+  const counted = tasks.filter((task, at) => task.reason !== 'replaced' && (at === 0 || hasTakenEffect(task)))
+  return counted.map((task, at) => {
+    const pairs = byPart.get(task.taskId) ?? []
+    const { size = 1, completed = 0, failed = 1, unfinished = 0 } = task.array ?? {}
+    const arrays = counted
+      .slice(at + 1)
+      .flatMap(({ array, retryOf }) => (retryOf === task.taskId && array) || [])
+    // Members are made one by one, so a later array may have runs that do not exist yet, and this one may lack some.
+    const isCovered =
+      (size > completed + failed + unfinished ||
+        arrays.some((one) => one.size > one.completed + one.failed)) &&
+      arrays.some((one) => one.size >= size - completed)
+    const repeated = pairs.filter(([run]) => hasEndedBadly(run)).length
+    return {
+      task,
+      isRepeated: hasEndedBadly(task) && (isCovered || repeated >= size - completed),
+      rerun: pairs
+        .map(([run, last]) => ({ index: Number(readMemberLabel(run)), hasFailed: hasEndedBadly(last) }))
+        .filter(({ index }) => Number.isInteger(index)),
+    }
+  })
 }
 
 /** The local list knows what a task at an older keeper repeats, and the keeper's what other machines have retried. */

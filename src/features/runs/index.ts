@@ -3,7 +3,7 @@
 import { defineFeature } from '../feature.ts'
 import { addBest } from './cli/best.ts'
 import { addDiff } from './cli/diff.ts'
-import { findMaker, listRetriedMembers, repeatWithSameCode } from './cli/hooks.ts'
+import { findMaker, repeatWithSameCode } from './cli/hooks.ts'
 import { RUN_CALLS } from './spec.ts'
 
 export const runsFeature = defineFeature({
@@ -12,7 +12,6 @@ export const runsFeature = defineFeature({
   load: () => import('./node/index.ts'),
   commands: { diff: addDiff, best: addBest },
   findMaker,
-  listRetriedMembers,
   repeatWithSameCode,
 })
 

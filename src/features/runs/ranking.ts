@@ -30,7 +30,7 @@ const NO_LOSS = /loss[_ -]?scale|win[_ /-]?loss/
 /** The best loss so far begins as infinity. */
 const BEST_SO_FAR = anyWord('best min')
 /** The scorers of scikit-learn, such as `neg_log_loss`. */
-const NEGATED = /(?<![a-z])neg_.*(?:loss|error|score|deviance)/
+const NEGATED = /(?<![a-z])neg_(?:.*(?:loss|error|score|deviance)|(?:r?msl?e|mae|mape)(?![a-z]))/
 const LOWER_IS_BETTER = anyWord(
   `${LOSS_WORDS} err errors? r?msl?e mae s?mape [wc]er eer fpr ppl perplexity nll kl bp[bc] [fk]id lpips ece brier crossentropy distance hausdorff regret cost latency runtime time`,
 )

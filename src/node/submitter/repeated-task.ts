@@ -1,15 +1,20 @@
 /** `populi retry`: the request for a new task with the command and options of one that has ended, or that still waits. */
 import {
   CodedError,
+  includesTask,
   LAUNCHER_TOKEN_VARIABLE,
   pickLauncherFields,
+  rangesOfTask,
   serverKeyOf,
   type TaskId,
+  type TaskRanges,
 } from '../../base/index.ts'
 import { collapseToRanges, expandRanges } from '../../base/values/index.ts'
 import {
   type Command,
   commandOf,
+  countArrayMembersByState,
+  isFinal,
   isPastPlacement,
   listIncompleteIndices,
   pickArrayRequest,
@@ -117,22 +122,38 @@ export function buildRetryRequest(
   }
 }
 
-/** The newest retries of the tasks in `--after`. One that has failed too is left out, because it would end the new task at once. */
+/**
+ * The newest retries of the tasks in `--after`, and those of them or of their members that have not ended. One that has failed too is left
+ * out, because it would end the new task at once.
+ */
 export function findRetriedDependencies(
   { submittedAfter = [] }: RunRequest,
-  tasks: readonly Pick<TaskView, 'taskId' | 'retryOf' | 'state' | 'createdUnixMs'>[],
+  tasks: readonly (Pick<TaskView, 'taskId' | 'retryOf' | 'state' | 'createdUnixMs'> & {
+    readonly array?: { readonly size: number } | TaskRecord['array']
+  })[],
 ): NonNullable<RunRequest['after']> {
   const oldestFirst = tasks
     .filter(({ retryOf }) => retryOf)
     .sort((one, other) => one.createdUnixMs - other.createdUnixMs)
-  return submittedAfter.flatMap(({ taskId, anyEnd }) => {
-    const family = new Set([taskId])
-    const newest = oldestFirst
-      .filter((one) => family.has(one.retryOf ?? taskId) && family.add(one.taskId))
-      .at(-1)
-    const hasFailed = newest?.state === 'failed' || newest?.state === 'cancelled'
-    return newest === undefined || (hasFailed && !anyEnd) ? [] : { taskId: newest.taskId, anyEnd }
+  const rangesOf = (id: TaskId): TaskRanges => {
+    const { array } = tasks.find(({ taskId }) => taskId === id) ?? {}
+    return rangesOfTask({
+      taskId: id,
+      array: array && ('size' in array ? array : countArrayMembersByState(array)),
+    })
+  }
+  const found = submittedAfter.flatMap(({ taskId, anyEnd }) => {
+    const family = [...rangesOf(taskId)]
+    const retries = oldestFirst.filter(
+      ({ taskId: id, retryOf = id }) => includesTask(family, retryOf) && family.push(...rangesOf(id)),
+    )
+    return retries
+      .filter(
+        (one) => !isFinal(one.state) || (one === retries.at(-1) && (anyEnd || one.state === 'completed')),
+      )
+      .map((one) => ({ taskId: one.taskId, anyEnd }))
   })
+  return [...new Map(found.map((one) => [one.taskId, one])).values()]
 }
 
 function blockerOf(

@@ -1,6 +1,6 @@
 /** Applies the options that were typed for `populi retry` to the request of the task that it repeats (ADR 0130). */
 
-import { CodedError, present } from '../../base/index.ts'
+import { CodedError, checkLimit, LIMITS, present } from '../../base/index.ts'
 import {
   collapseToRanges,
   expandGridNames,
@@ -8,6 +8,7 @@ import {
   GRID_VARIABLE,
   hasPlaceholder,
   readGridValues,
+  splitGridLine,
   usesGridName,
 } from '../../base/values/index.ts'
 import type { RetryChanges, RunRequest } from '../control/views/task-view.ts'
@@ -53,10 +54,11 @@ export function applyRetryChanges(
     ...(changes.after && { submittedAfter: changes.after }),
     ...fillCommand(request, changes),
   }
-  const lost = old.array?.columns?.find(
-    (name) => !array?.columns?.includes(name) && whole.argv.some((word) => usesGridName(word, name)),
-  )
-  if (lost !== undefined) throw refuse(`its command has {${lost}}, which needs \`--grid ${lost}=VALUES\` too`)
+  const unused = changes.array?.columns ? undefined : array?.columns?.find((name) => !usesName(whole, name))
+  if (unused !== undefined)
+    throw refuse(
+      `its members differ in ${unused}, which the command does not use; \`--grid ${unused}=VALUE\` sets it`,
+    )
   checkGrid(whole)
   return whole
 }
@@ -98,26 +100,88 @@ function chooseEnvironment(
     : environment
 }
 
-/** A new list replaces the old one. Numbers alone choose among the old members. */
+type ArrayRequest = NonNullable<RunRequest['array']>
+
+const usesName = ({ argv, env }: Pick<RunRequest, 'argv' | 'env'>, name: string): boolean =>
+  [...argv, ...Object.values(env)].some((word) => usesGridName(word, name))
+
+/** Numbers alone choose among the old members. A new list replaces that of a waiting array, and continues that of an ended one. */
 function combineArrays(
-  { array: old }: RunRequest,
-  { array: typed = {}, skips = [] }: RetryChanges,
+  request: RunRequest,
+  changes: RetryChanges,
   refuse: (why: string) => CodedError,
 ): RunRequest['array'] {
+  const { array: old } = request
+  const { array: typed = {}, skips } = changes
   const given = Object.fromEntries(Object.entries(typed).filter(([, value]) => value !== undefined))
-  if (old === undefined && typed.indices === undefined) {
-    if (Object.keys(given).length > 0) throw refuse('it is no array, which --at-once and --max-failures need')
-    return undefined
+  if (old === undefined) {
+    if (typed.indices === undefined && Object.keys(given).length > 0)
+      throw refuse('it is no array, which --at-once and --max-failures need')
+    if (typed.columns && readGridValues(request.env) && changes.argv === undefined)
+      throw refuse('it is one member, and --grid adds combinations to a whole sweep')
+    return typed.indices && { ...given, indices: typed.indices }
   }
-  const kept = (typed.lines ?? typed.machines) ? { atOnce: old?.atOnce, maxFailures: old?.maxFailures } : old
-  const array = { indices: [], ...kept, ...given }
   const skipped = new Set(skips)
-  const indices = expandRanges(array.indices).filter((index) => !skipped.has(index))
-  const { length } = typed.lines ?? typed.machines ?? old?.lines ?? old?.machines ?? {}
-  if (indices.length === 0) throw refuse('its failed members were retried already')
-  if (length !== undefined && indices.some((index) => index < 1 || index > length))
+  const chosen = expandRanges(typed.lines ? old.indices : (typed.indices ?? old.indices)).filter(
+    (index) => !skipped.has(index),
+  )
+  if (chosen.length === 0) throw refuse('its failed members were retried already')
+  const { atOnce, maxFailures } = old
+  if (typed.machines) return { atOnce, maxFailures, indices: [], ...given }
+  if (typed.lines) {
+    const from = skips ? chosen.flatMap((index) => old.lines?.[index - 1] ?? []) : old.lines
+    const list = completeGrid(
+      { ...typed, lines: typed.lines },
+      { ...old, lines: from },
+      {
+        argv: changes.argv ?? request.argv,
+        env: { ...request.env, ...changes.env },
+      },
+    )
+    const continues =
+      !request.replaces && `${list.columns}` === `${old.columns}` && typed.maxArgs === old.maxArgs
+    return { atOnce, maxFailures, ...given, ...list, ...numberLines(list.lines, continues ? old.lines : []) }
+  }
+  const { length } = old.lines ?? old.machines ?? {}
+  if (length !== undefined && chosen.some((index) => index < 1 || index > length))
     throw refuse(`its members have the numbers 1 to ${length}`)
-  return { ...array, indices: collapseToRanges(indices) }
+  return { ...old, ...given, indices: collapseToRanges(chosen) }
+}
+
+/** Gives a typed grid the old values of the other names that the command uses. @throws CodedError `limit.exceeded` */
+function completeGrid(
+  typed: Pick<ArrayRequest, 'columns'> & { readonly lines: readonly string[] },
+  { columns: oldNames = [], lines: oldLines = [] }: ArrayRequest,
+  command: Pick<RunRequest, 'argv' | 'env'>,
+): Pick<ArrayRequest, 'columns'> & { readonly lines: readonly string[] } {
+  const { columns: names, lines } = typed
+  if (names === undefined) return { lines }
+  const others = oldNames.filter((name) => !names.includes(name) && usesName(command, name))
+  const columns = [...new Set([...oldNames.filter((name) => [...names, ...others].includes(name)), ...names])]
+  const join = (all: readonly string[], values: Readonly<Record<string, string>>): string =>
+    all.map((name) => values[name]).join('\0')
+  const rests =
+    others.length === 0
+      ? ['']
+      : [...new Set(oldLines.map((line) => join(others, splitGridLine(oldNames, line))))]
+  checkLimit('the number of combinations of --grid', rests.length * lines.length, LIMITS.gridMembersMax)
+  return {
+    columns,
+    lines: lines.flatMap((line) =>
+      rests.map((rest) => join(columns, { ...splitGridLine(others, rest), ...splitGridLine(names, line) })),
+    ),
+  }
+}
+
+/** A line keeps its old number, and a new one gets the next, because commands name their results by it. */
+function numberLines(
+  typed: readonly string[],
+  old: readonly string[] = [],
+): Pick<ArrayRequest, 'lines' | 'indices'> {
+  const lines = [...old]
+  const free = Map.groupBy([...old.keys()].reverse(), (at) => old[at])
+  const indices = typed.map((line) => (free.get(line)?.pop() ?? lines.push(line) - 1) + 1)
+  return { lines, indices: collapseToRanges(indices.sort((one, other) => one - other)) }
 }
 
 /** A new command is written like that of the array, also for one member. That member then keeps only the values that it uses. */

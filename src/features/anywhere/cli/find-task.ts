@@ -1,8 +1,9 @@
 import { LIMITS, type TaskId, toCodedError } from '../../../base/index.ts'
-import { awaitBestEffort, type Cli } from '../../../cli/index.ts'
-import type { TaskView } from '../../../node/control/index.ts'
+import { awaitBestEffort, type Cli, type SweepPart } from '../../../cli/index.ts'
+import { CORE_CALLS, type TaskView } from '../../../node/control/index.ts'
 import { formatUnqueriedNodes, nameOfTask } from '../listing.ts'
 import { ANYWHERE_CALLS, isFullTaskId } from '../spec.ts'
+import { readSweep, splitSweep } from '../sweep.ts'
 
 /** Ignores the error from an older node (not restarted since an update), which supports only full task ids. */
 export function ignoreUnknownCallError(thrown: unknown): undefined {
@@ -50,3 +51,6 @@ export async function listRunningMeshTasks(cli: Cli): Promise<readonly TaskView[
   const search = cli.clientOf(ANYWHERE_CALLS).searchTasks(query)
   return (await search.catch(() => undefined))?.tasks.toReversed()
 }
+
+export const listSweepParts = async (cli: Cli, array: TaskView): Promise<readonly SweepPart[]> =>
+  splitSweep(await readSweep(cli.clientOf({ ...CORE_CALLS, ...ANYWHERE_CALLS }), array))

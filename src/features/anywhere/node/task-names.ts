@@ -73,7 +73,12 @@ function onlyOne(typed: string, { tasks, unasked }: TaskPage): Found {
     throw new CodedError('task.not_found', { typed, unasked: formatUnqueriedNodes(unasked) })
   const isOneServer =
     task.name === typed && task.server !== undefined && tasks.every(({ server }) => server === task.server)
-  if (second === undefined || isOneServer) return { task, unasked }
+  const ids = new Set(tasks.map(({ taskId }) => taskId))
+  const firsts = new Set(
+    tasks.flatMap(({ taskId, retryOf }) => (retryOf && ids.has(retryOf) ? [] : (retryOf ?? taskId))),
+  )
+  const isOneSweep = task.name === typed && tasks.every(({ array }) => array) && firsts.size === 1
+  if (second === undefined || isOneServer || isOneSweep) return { task, unasked }
   const lines = tasks.map((one) => {
     const where = one.node === undefined ? '' : ` on ${one.node}`
     return `${one.taskId} (${nameOfTask(one)}, ${one.state}${where})`

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { CodedError, formatFirstFew, LIMITS, quoteForShell, toCodedError } from '../../../base/index.ts'
 import { addCommand, type Cli, refuseConflictingOptions } from '../../../cli/index.ts'
-import { type Column, renderTable, stateColour } from '../../../cli/render/index.ts'
+import { type Column, printable, renderTable, stateColour } from '../../../cli/render/index.ts'
 import { CORE_CALLS, type TaskView } from '../../../node/control/index.ts'
 import { readSweep } from '../../anywhere/index.ts'
 import { ANYWHERE_CALLS, nameOfTask } from '../../anywhere/spec.ts'
@@ -63,6 +63,15 @@ async function printRanking(
     await cli.tell(
       `${unfinished} of these tasks ${unfinished === 1 ? 'has' : 'have'} not ended, so the order may change`,
     )
+  const datasets = Map.groupBy(
+    [...tasks.values()].flatMap((task) => task.datasets ?? []),
+    ({ name }) => name,
+  )
+  for (const [name, all] of datasets)
+    if (all.some(({ state }) => state !== all[0]?.state))
+      await cli.tell(
+        `these tasks have read different states of the data set ${printable(name)}; \`populi diff\` compares two of them`,
+      )
   if (!metrics.includes(metric))
     throw missing.length > 0 && metrics.length === 0
       ? incomplete()

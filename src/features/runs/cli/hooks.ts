@@ -1,9 +1,6 @@
 import { realpathSync } from 'node:fs'
-import { CodedError, includesTask, rangesOfTask, toCodedError, tryOrUndefined } from '../../../base/index.ts'
+import { CodedError, toCodedError, tryOrUndefined } from '../../../base/index.ts'
 import { absolutePath, type CliFeature, checkNodeSupportsOptions } from '../../../cli/index.ts'
-import { CORE_CALLS } from '../../../node/control/index.ts'
-import { readMemberLabel, readSweep } from '../../anywhere/index.ts'
-import { ANYWHERE_CALLS } from '../../anywhere/spec.ts'
 import { RUN_CALLS } from '../spec.ts'
 
 export const findMaker: NonNullable<CliFeature['findMaker']> = async (cli, typed) => {
@@ -26,15 +23,4 @@ export const repeatWithSameCode: NonNullable<CliFeature['repeatWithSameCode']> =
   const runs = cli.clientOf(RUN_CALLS)
   const { secrets } = await runs.variables({ task })
   return await runs.repeatRun({ task, changes, ...(await readSecrets(secrets)) })
-}
-
-export const listRetriedMembers: NonNullable<CliFeature['listRetriedMembers']> = async (cli, array) => {
-  const { tasks, members } = await readSweep(cli.clientOf({ ...CORE_CALLS, ...ANYWHERE_CALLS }), array)
-  const later = tasks
-    .slice(tasks.findIndex(({ taskId }) => taskId === array.taskId) + 1)
-    .flatMap(rangesOfTask)
-  return members
-    .filter(({ taskId, state }) => includesTask(later, taskId) && state !== 'failed' && state !== 'cancelled')
-    .map((one) => Number(readMemberLabel(one)))
-    .filter(Number.isInteger)
 }

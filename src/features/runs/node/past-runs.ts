@@ -182,7 +182,7 @@ export class PastRuns {
         typeof value === 'number' && option.field.endsWith('Ms') && !option.field.endsWith('UnixMs')
           ? formatDuration(value)
           : value
-      return value === undefined
+      return value === undefined || (Array.isArray(value) && value.length === 0)
         ? []
         : [
             [

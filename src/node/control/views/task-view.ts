@@ -531,7 +531,7 @@ const retryChangesSchema = runRequestSchema.omit({ secretValues: true, replaces:
   argv: optional(runRequestSchema.shape.argv),
   array: optional(arrayFieldsSchema.partial()),
   dropsEnvironment: optional(z.boolean()),
-  /** The numbers of members that are left out, because they were retried already. */
+  /** Only with `--failed`: the numbers of members that are left out, because they were retried already. */
   skips: optional(list(count)),
 })
 export type RetryChanges = z.infer<typeof retryChangesSchema>
