@@ -1,4 +1,5 @@
 /** Every kind of task against everything that selects, lists or counts tasks. All are typed on laptop, and wait for a gate. */
+import { BareAgent } from '../features/mcp/clients.ts'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -118,10 +119,9 @@ test('lists and counts have the listed kinds, and a request or JSON has all', as
   expect(await user.out('populi tasks ssh')).toMatch(/running .* ssh: connection$/)
   expect((await controlClient(mesh.get('laptop').dataDir).status()).unfinishedTasks).toBe(ROWS.length)
 
-  const call = { jsonrpc: '2.0', id: 1, method: 'tools/call', params: { name: 'tasks', arguments: {} } }
-  expect(kindsIn(await mesh.get('laptop').cli(['mcp'], `${JSON.stringify(call)}\n`))).toEqual(
-    kindsWith('mcp'),
-  )
+  const agent = await BareAgent.of(mesh.get('laptop').start(['mcp'], user.folder))
+  expect(kindsIn(JSON.stringify(await agent.call('tasks')))).toEqual(kindsWith('mcp'))
+  await agent.end()
 
   const page = await tab((await attic.cli(['dashboard', '--link', '--port', '0'])).trim())
   await shows(page, 'a-model')
