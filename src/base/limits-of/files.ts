@@ -72,6 +72,8 @@ export const FILES_LIMITS = {
   folderSnapshotFileBytesMax: 16 * MiB,
   /** Bytes that are copied for the snapshot of a single `populi run`, the smallest files first. */
   folderSnapshotBytesMax: 256 * MiB,
+  /** Bytes that are hashed at an upload or download of a server, the smallest files first. In a further file, a rewrite by git counts as an edit. */
+  serverHashedBytesMax: 128 * MiB,
   /** Bytes that any other submission adds to the store, which takes about ten seconds. The other files are read at the upload, and `submit` says so. */
   storedAtOnceBytesMax: 8192 * MiB,
   /** The part of the disk that the store of snapshots and results may take, and at most half of the free space. Above it, content that no task needs is deleted, the oldest first. */

@@ -108,9 +108,13 @@ export interface ServerPolicy {
   readonly isKept: boolean
   /** The server has this version or has sent it, or the user has not changed it since the last upload. */
   isKnown(): boolean
+  /** Git or `--same-code` has put back a version from the server's past. */
+  readonly isRestored: boolean
+  /** An edit of the user has replaced what the server had written there. */
+  readonly wasData: boolean
 }
 
-export type PathNotice = Outcome | 'collision' | 'hiddenEdit'
+export type PathNotice = Outcome | 'collision' | 'hiddenEdit' | 'restored'
 
 export interface Decision {
   /**
@@ -360,9 +364,13 @@ export function reconcileServer(
   // The user's journal belongs to another version of the database.
   if (result !== undefined && database === 'kept') return decide('skip')
   // A file that has left the upload goes, unless it is the server's.
-  if (result === undefined) return decide(versions.isLocalAsBase() && !server.isKept ? 'take' : 'skip')
+  if (result === undefined)
+    return decide(versions.isLocalAsBase() && !server.isKept && !server.wasData ? 'take' : 'skip')
   // A folder holds the files of both.
   if (result === 'folder' && (local ?? 'folder') === 'folder') return decide('take')
+  // `git stash` and `git checkout` are no edits of data.
+  if (server.isRestored && (server.wasData || !versions.isLocalAsBase()) && !server.isKnown())
+    return decide('skip', 'restored')
   // The server has not touched it, so it is code.
   if (versions.isLocalAsBase()) return decide('take')
   // Only the server has changed it, so it is data.

@@ -16,6 +16,10 @@ export interface ServerCopyFacts {
   isDatabase(path: string): boolean
   /** The versions that were downloaded. One of them in an upload is no edit. */
   downloaded(path: string): readonly FileVersion[]
+  /** Whether the upload has a version that the server has had or sent before, and that git may have written. */
+  isRestored(entry: Entry): boolean
+  /** Whether an edit has ever replaced the server's version. */
+  wasData(path: string): boolean
 }
 
 /** @param wanted in walk order. @param dropped the paths of the last upload that this one lacks. @returns the decision for each path. */
@@ -45,6 +49,8 @@ function judge(path: string, entry: Entry | undefined, facts: ServerCopyFacts): 
     },
     {
       isKept: facts.keep.some((root) => isAtOrBelow(path, root)),
+      isRestored: entry !== undefined && facts.isRestored(entry),
+      wasData: facts.wasData(path),
       isKnown: () =>
         [uploaded, found].some((other) => isSameEntry(entry, other)) ||
         (isFile(entry) &&

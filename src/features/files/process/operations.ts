@@ -211,6 +211,8 @@ export const FILES_PROCESS_OPERATIONS = {
       keep: paths.optional(),
       /** The files of earlier servers from this folder. */
       serverData: paths.optional(),
+      /** Set for a server with a key: the commits with which it has run. */
+      serverCommits: z.array(gitStateSchema.shape.commit).optional(),
       /** The `--after` tasks, whose results are uploaded regardless of size. */
       after: idRanges.optional(),
       /** The command's program or working folder. `hasStart` in the result says whether this path is uploaded. */

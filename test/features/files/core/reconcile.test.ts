@@ -221,10 +221,12 @@ test('a waiting task gets the files of `--after`, keeps its code, and loses a fi
   )
 })
 
-const SERVER_FACTS = { isKept: fc.boolean(), isKnown: fc.boolean() } satisfies Record<
-  keyof ServerPolicy,
-  unknown
->
+const SERVER_FACTS = {
+  isKept: fc.boolean(),
+  isKnown: fc.boolean(),
+  isRestored: fc.boolean(),
+  wasData: fc.boolean(),
+} satisfies Record<keyof ServerPolicy, unknown>
 
 test('an update destroys nothing that the server has written', async () => {
   await fc.assert(

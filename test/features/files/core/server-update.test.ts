@@ -23,6 +23,8 @@ function plan(wanted: Entry[], uploaded: Entry[], found: Entry[], written: strin
     isWritten: (path) => written.includes(path),
     isDatabase: (path) => path === 'db',
     downloaded: () => [{ size: 1, mtimeMs: 30 }],
+    isRestored: (entry) => entry.kind === 'file' && entry.mtimeMs === 50,
+    wasData: () => false,
   })
   return Array.from(decisions.values(), ({ action, notices }) => notices[0] ?? action)
 }
@@ -31,6 +33,8 @@ test.each([
   ['only the user has edited', 20, 10, false, 'take'],
   ['only the server has written', 10, 40, true, 'skip'],
   ['the user has an older download', 30, 40, true, 'skip'],
+  ['git has put back an old version', 50, 40, true, 'restored'],
+  ['git has put back old code', 50, 10, false, 'take'],
   ['both have changed', 20, 40, true, 'displace'],
   ['the server has deleted', 10, undefined, true, 'skip'],
   ['the server has deleted, and the user edited', 20, undefined, true, 'take'],

@@ -56,6 +56,7 @@ import { Greeting } from '../transfer/opening.ts'
 import { applyChanges } from '../transfer/pull.ts'
 import { type FilesOperationContext, IncomingTreeTransfer } from '../transfer/transfer.ts'
 import type { TransferredTreeRecord } from '../transfer/tree-record.ts'
+import type { GitBlob } from '../transfer/wire.ts'
 import { fileEntry, type OmitPredicate, sizeOf, walk } from '../walk.ts'
 import type { FolderCopyIndex, PartialScanScope } from './copy-index.ts'
 import { hasReusableFile, saveFileForReuse } from './file-preloader.ts'
@@ -99,6 +100,8 @@ export interface Filling {
   readonly fetch: (wanted: TransferredTreeRecord) => void
   readonly takePrefetched: PrefetchedFileTaker | undefined
   readonly preload: (files: readonly WantedFile[]) => Promise<readonly WantedFile[]>
+  /** Called when the copy has the files of a server that git knows. */
+  readonly onBlobs?: (blobs: readonly GitBlob[]) => void
 }
 
 /**
@@ -128,7 +131,7 @@ export async function syncFolderCopy(
   const {
     placed,
     deleted,
-    about: { keep = [], git, newer = [], isPartial = false, topMode = 0o755 } = {},
+    about: { keep = [], git, blobs, newer = [], isPartial = false, topMode = 0o755 } = {},
   } = transfer.told
   const copy = new Copy(workspace, keep)
   // Transferring a few small files is faster than searching for them locally.
@@ -187,6 +190,7 @@ export async function syncFolderCopy(
   const notices = [...copy.notices, ...notice('files.not_in_snapshot', { paths: newer }), ...lacking].map(
     ({ text }) => text,
   )
+  if (blobs) filling.onBlobs?.(blobs)
   return { folder, ...moved, ...(git && { git }), ...(notices.length > 0 && { notices }) }
 }
 

@@ -8,6 +8,7 @@ import {
   compareFolder,
   type Decision,
   type Entry,
+  type FileEntry,
   type FileStamps,
   indexByPath,
   isAtOrBelow,
@@ -22,8 +23,11 @@ import {
 import { readNonEmptyText, statIfExists } from '../disk.ts'
 import type { SyncedWorkspace } from '../operations.ts'
 import { isDatabase } from '../placing/versions.ts'
+import { hashFiles } from '../scan/git-blobs.ts'
 import { applyChanges } from '../transfer/pull.ts'
+import { ServedTree } from '../transfer/served-tree.ts'
 import { type FilesOperationContext, IncomingTreeTransfer } from '../transfer/transfer.ts'
+import type { GitBlob } from '../transfer/wire.ts'
 import { walk } from '../walk.ts'
 import { type Filling, mtimesFor, readKeptPaths, removeBytecode, setMode, writeKeptPaths } from './fill.ts'
 import type { Workspace } from './workspaces.ts'
@@ -32,6 +36,8 @@ import type { Workspace } from './workspaces.ts'
 const OF_SERVER: FileStamps = { size: 0, mtimeMs: 0, ctimeMs: 0, ino: 1 }
 /** A download can fail or wait at a keeper, so the user may have an older one. */
 const DOWNLOADED_VERSIONS_MAX = 3
+/** Three times what one upload can have. */
+const BLOBS_MAX = 100_000
 
 const stateSchema = z.object({
   /** The paths that an unfinished update writes. What it leaves there is not the server's. */
@@ -39,6 +45,10 @@ const stateSchema = z.object({
   /** The uploaded files that the server has not got. */
   refused: z.array(z.string()).default([]),
   downloaded: z.array(z.object({ path: z.string(), size: z.number(), mtimeMs: z.number() })).default([]),
+  /** The contents that were uploaded or downloaded, oldest first, each as its id in git and its path. */
+  blobs: z.array(z.string()).default([]),
+  /** The paths at which an edit has replaced the server's version. */
+  displaced: z.array(z.string()).default([]),
 })
 type State = z.output<typeof stateSchema>
 
@@ -50,14 +60,34 @@ function changeState(workspace: Workspace, change: Partial<State>): void {
   replaceFileSync(workspace.stateFile('server-files'), JSON.stringify(state))
 }
 
+const blobKeyOf = ({ id, path }: GitBlob): string => `${id} ${path}`
+
+const withBlobs = (state: State, blobs: readonly GitBlob[]): string[] =>
+  [...new Set([...state.blobs, ...blobs.filter(({ id }) => id).map(blobKeyOf)])].slice(-BLOBS_MAX)
+
+export function recordUploadedBlobs(workspace: Workspace, blobs: readonly GitBlob[]): void {
+  changeState(workspace, { blobs: withBlobs(readServerState(workspace), blobs) })
+}
+
 export function recordDownloadedVersions(workspace: Workspace, entries: readonly Entry[]): void {
-  const known = Map.groupBy(readServerState(workspace).downloaded, ({ path }) => path)
+  const [{ folder }, state] = [workspace, readServerState(workspace)]
+  const known = Map.groupBy(state.downloaded, ({ path }) => path)
+  const isNew = (entry: FileEntry): boolean =>
+    !known.get(entry.path)?.some((one) => isSameVersion(one, entry))
+  // The server may be running, and may have put a link or a pipe in the place of a file.
+  const tree = new ServedTree({ folder, within: folder, entries: [], tolerates: 'changes' })
+  const blobs = hashFiles(workspace.state.git ? entries.filter(isFile).filter(isNew) : [], (one) =>
+    tree.read(one),
+  )
   for (const { path, size, mtimeMs } of entries.filter(isFile)) {
     const others = (known.get(path) ?? []).filter((one) => !isSameVersion(one, { size, mtimeMs }))
     known.delete(path)
     known.set(path, [...others, { path, size, mtimeMs }].slice(-DOWNLOADED_VERSIONS_MAX))
   }
-  changeState(workspace, { downloaded: [...known.values()].flat().slice(-LIMITS.folderEntriesMax) })
+  changeState(workspace, {
+    downloaded: [...known.values()].flat().slice(-LIMITS.folderEntriesMax),
+    blobs: withBlobs(state, blobs),
+  })
 }
 
 /** Looks only at the paths of this upload and the last one, so the amount of data does not matter. */
@@ -67,7 +97,7 @@ export async function updateServerCopy(
 ): Promise<SyncedWorkspace> {
   const { folder } = workspace
   using transfer = await IncomingTreeTransfer.open(from, running, greeting)
-  const { placed, about: { keep = [], git, newer = [] } = {} } = transfer.told
+  const { placed, about: { keep = [], git, blobs = [], newer = [] } = {} } = transfer.told
   const [state, before, wanted] = [readServerState(workspace), record.list(), placed.entries]
   const [updating, downloaded] = [new Set(state.updating), Map.groupBy(state.downloaded, ({ path }) => path)]
   const wantedPaths = new Set(pathsOf(wanted))
@@ -85,6 +115,10 @@ export async function updateServerCopy(
     JOURNAL_SUFFIXES.map((suffix) => path + suffix).some((journal) =>
       known.has(journal) ? isChanged(journal, found.get(journal)) : statIfExists(`${folder}/${journal}`),
     )
+  const [past, displaced] = [new Set(state.blobs), new Set(state.displaced)]
+  const isPast = (blob: GitBlob): boolean =>
+    blob.is === 'earlier' || (blob.is === 'stored' && past.has(blobKeyOf(blob)))
+  const pastSizes = new Map(blobs.filter(isPast).map(({ path, size }) => [path, size]))
   const facts: ServerCopyFacts = {
     keep,
     uploaded: (path) => record.entryAt(path),
@@ -92,6 +126,8 @@ export async function updateServerCopy(
     isWritten: (path) => isChanged(path, found.get(path)) || (isFile(found.get(path)) && hasNewJournal(path)),
     isDatabase: (path) => isFile(found.get(path)) && isDatabase(`${folder}/${path}`),
     downloaded: (path) => downloaded.get(path) ?? [],
+    isRestored: (entry) => isFile(entry) && pastSizes.get(entry.path) === entry.size,
+    wasData: (path) => displaced.has(path),
   }
   const dropped = [...found.keys()].filter((path) => !wantedPaths.has(path))
   const plan = planServerUpdate(wanted, dropped, facts)
@@ -115,11 +151,19 @@ export async function updateServerCopy(
     files: all.files.filter((one) => isUploaded(one.entry) && (!one.entry.isOptional || one.present)),
   }
   const stillRefused = state.refused.filter((path) => wantedPaths.has(path) && staying.has(path))
-  const notices = notice('files.not_uploaded', {
-    cause: ', because the server keeps its own database',
-    paths: refused,
-    advice: '`populi cp` replaces it on purpose',
-  })
+  const advice = '`populi cp` replaces it on purpose'
+  const notices = [
+    ...notice('files.not_uploaded', {
+      cause: ', because the server keeps its own database',
+      paths: refused,
+      advice,
+    }),
+    ...notice('files.not_uploaded', {
+      cause: ', because the server has a newer version',
+      paths: decided(({ notices }) => notices.includes('restored')),
+      advice,
+    }),
+  ]
   const moved: string[] = []
   const moveAway = (path: string): void => {
     let count = 1
@@ -137,6 +181,7 @@ export async function updateServerCopy(
       ...new Set([...updating, ...pathsOf([...changes.links, ...changes.files.map(({ entry }) => entry)])]),
     ],
     refused: [...new Set([...stillRefused, ...refused])],
+    displaced: [...new Set([...displaced, ...moving])],
   })
   writeKeptPaths(workspace, { ...readKeptPaths(workspace), keep })
   removeBytecode(folder, changes, record)
@@ -157,7 +202,7 @@ export async function updateServerCopy(
   for (const entry of changes.folders) setMode(folder, entry)
   record.reset(placed)
   await record.barrier.sync()
-  changeState(workspace, { updating: [] })
+  changeState(workspace, { updating: [], blobs: withBlobs(state, blobs) })
   notices.push(...notice('files.not_in_snapshot', { paths: newer }))
   const texts = notices.slice(0, LIMITS.folderWarningsMax).map(({ text }) => text)
   return { folder, files: changes.files.length, bytes, ...(git && { git }), notices: texts }

@@ -19,7 +19,7 @@ import type { RecentResults } from './recent-results.ts'
 import { listRememberedPaths } from './remembered-paths.ts'
 import { restoreResultsToCopy } from './restored-results.ts'
 import { restoreOtherFiles, restoreRecentCheckpoints } from './resumed-files.ts'
-import { updateServerCopy } from './server-copy.ts'
+import { recordUploadedBlobs, updateServerCopy } from './server-copy.ts'
 import { folderIdOf, type Workspace, type Workspaces } from './workspaces.ts'
 
 export class WorkerCopies {
@@ -76,6 +76,7 @@ export class WorkerCopies {
           findContent: (entry) => this.recent.find(folderIdOf(workspace), entry),
           isMember,
           takePrefetched,
+          onBlobs: (blobs) => server && recordUploadedBlobs(workspace, blobs),
           fetch: (wanted) => this.returnWanted(id, workspace, wanted),
           preload: (files) =>
             this.local.preload(workspace, this.workspaces.ofSameOwner(workspace), files, running),

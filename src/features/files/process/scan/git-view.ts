@@ -57,17 +57,28 @@ async function stateOf(folder: string): Promise<GitState | undefined> {
   }).data
 }
 
+export const git = (cwd: string, ...args: readonly string[]): Promise<string | undefined> =>
+  gitWithInput(cwd, '', ...args)
+
 /** Runs git without optional locks, which could block the user's own git commands, and without a file system monitor. */
-export function git(cwd: string, ...args: readonly string[]): Promise<string | undefined> {
+export function gitWithInput(
+  cwd: string,
+  input: string,
+  ...args: readonly string[]
+): Promise<string | undefined> {
   const options = ['--no-optional-locks', '-c', 'core.fsmonitor=false', '-c', 'safe.bareRepository=explicit']
   // A node started from a git hook inherits variables that point to another repository.
-  const { GIT_DIR: _, GIT_WORK_TREE: _tree, GIT_INDEX_FILE: _index, ...env } = process.env
+  const { GIT_DIR: _, GIT_WORK_TREE: _tree, GIT_INDEX_FILE: _index, ...own } = process.env
+  // A partial clone would ask its remote for each object that it lacks.
+  const env = { ...own, GIT_NO_LAZY_FETCH: '1', GIT_ALLOW_PROTOCOL: '' }
   const limits = { timeout: LIMITS.gitCallMsMax, maxBuffer: LIMITS.folderManifestBytesMax }
   return new Promise((resolve) => {
     try {
       execFile('git', [...options, ...args], { cwd, env, ...limits }, (error, out) =>
         resolve(error ? undefined : out),
       )
+        .stdin?.on('error', () => undefined)
+        .end(input)
     } catch {
       resolve(undefined)
     }

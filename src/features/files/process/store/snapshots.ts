@@ -40,6 +40,7 @@ import type { FilesOpRequest, ScanRequest, ScanSummary } from '../operations.ts'
 import { compareFileContents, mergeFiles, type SentEntry } from '../placing/versions.ts'
 import { isInputOfLaterTasks } from '../result.ts'
 import { EarlierResults } from '../scan/earlier-results.ts'
+import { listGitBlobs } from '../scan/git-blobs.ts'
 import { readGitView } from '../scan/git-view.ts'
 import { readLinkedRepository } from '../scan/linked-repository.ts'
 import { usesMtimeBasedBuilds } from '../scan/mtime-builds.ts'
@@ -147,7 +148,17 @@ export class Snapshots {
       also,
       ...{ live: [], edited: [], after: [], pinned: [], open: [] },
     }
-    const tree = { folder, entries, about, snapshot, deleted: [], manifest: encodeManifest(entries) }
+    const blobs =
+      request.serverCommits &&
+      entries.filter(isFile).map(({ path, size }) => ({ path, size, is: 'earlier' as const }))
+    const tree = {
+      folder,
+      entries,
+      about: { ...about, blobs },
+      snapshot,
+      deleted: [],
+      manifest: encodeManifest(entries),
+    }
     const files = gone[0] && `earlier results that are no longer stored (${formatFirstFew(pathsOf(gone))})`
     const lacking = notice('files.results_missing', {
       reader: 'this task',
@@ -293,9 +304,14 @@ export class Snapshots {
       downloaded: store.log.newest(folder, 'relayed')?.id,
     }
     const folders = entries.flatMap(({ kind, path }) => (kind === 'folder' ? path : []))
+    const [git, { serverCommits }] = [await state, request]
     const about = {
       keep: [...keep],
-      git: await state,
+      git,
+      ...(git &&
+        serverCommits && {
+          blobs: await listGitBlobs(folder, entries, serverCommits, (one) => store.content.find(one)),
+        }),
       folderTimes: readFolderTimes(folder, ['', ...folders]),
       topMode: readTopMode(folder),
     }

@@ -161,12 +161,23 @@ export const gitStateSchema = z.object({
 })
 export type GitState = z.infer<typeof gitStateSchema>
 
+const gitBlobSchema = z.object({
+  path,
+  size: z.number(),
+  id: z.string().length(40).optional(),
+  /** `stored`: the repository has this content. `earlier`: it is that of a commit or task with which the server has run, or of an older one. */
+  is: z.enum(['stored', 'earlier']).optional(),
+})
+export type GitBlob = z.infer<typeof gitBlobSchema>
+
 /** The metadata of a tree besides its entries. */
 export const treeMetadataSchema = z.object({
   /** For an uploaded folder: the `--keep` paths, the git state, and the files sent in a newer version than the snapshot's. */
   keep: z.array(path).max(LIMITS.keptPathsMax).optional(),
   git: gitStateSchema.optional(),
   newer: paths.optional(),
+  /** For the folder of a server: what git knows of its files. Absent before version 0.6. */
+  blobs: z.array(gitBlobSchema).max(LIMITS.folderEntriesMax).optional(),
   /** For an uploaded folder and for results: the modification times of folders. Absent before version 0.4. */
   folderTimes,
   /** For an uploaded folder and for results: the mode of the folder itself. */
