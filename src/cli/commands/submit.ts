@@ -185,6 +185,7 @@ export function addSubmitCommand(cli: Cli, program: Command): void {
               : [],
           ].flat(),
         )
+      if (task.replaced) await cli.tell(`it replaces the server of task ${task.replaced}, and keeps its data`)
       if (task.state === 'failed') return cli.say(`populi: task ${formatTaskEndClause(task)}\n`)
       const text = doomed.length === 0 && (await describeNeed(cli, task, request))
       if (text) await cli.say(`populi: ${text}\n`)

@@ -11,6 +11,7 @@ import {
   type PeerId,
   pickLauncherFields,
   type ScopeId,
+  serverKeyOf,
   type TaskId,
   taskId,
 } from '../../base/index.ts'
@@ -564,6 +565,13 @@ export class CoreControlHandlers implements CoreHandlers {
   async submit(given: RunRequest): Promise<TaskView> {
     const { hooks, submitter } = this.init.node
     const asked = await this.prepared(given)
+    const key = serverKeyOf(asked.demand?.resources)
+    const replaced =
+      submitter.listServersWithKey(key).at(-1)?.task.taskId ??
+      (key &&
+        hooks
+          .one('handedTasks')?.()
+          .findLast((one) => one.server === key && !one.endedUnixMs)?.taskId)
     const tasks =
       (asked.retryOf ?? asked.after) ? [...submitter.records(), ...(hooks.one('handedTasks')?.() ?? [])] : []
     const after = asked.after ? [] : findRetriedDependencies(asked, tasks)
@@ -574,7 +582,11 @@ export class CoreControlHandlers implements CoreHandlers {
       typeof handed === 'object'
         ? handed
         : { ...(await this.submitHere(request)), ...(handed && { noKeeper: handed }) }
-    return after.length === 0 ? task : { ...task, afterRetries: after.map(({ taskId }) => taskId) }
+    return {
+      ...task,
+      ...(replaced && { replaced }),
+      ...(after.length > 0 && { afterRetries: after.map(({ taskId }) => taskId) }),
+    }
   }
 
   async submitHere(request: RunRequest): Promise<TaskView> {

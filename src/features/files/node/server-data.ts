@@ -31,11 +31,3 @@ export function checkServerData(
   const unfetched = here.findLast(({ folder }) => folder?.home?.state === 'kept')?.taskId
   return [...warnAboutUnfetched(unfetched), ...warnAboutRunning(here, 'this server')]
 }
-
-/** The commits with which a server has run. An edit in a task that never started is still new to it. */
-export function listServerCommits(key: string, tasks: readonly TaskView[]): string[] {
-  const hasRun = ({ state, reason, restarts, ranMs }: TaskView): boolean =>
-    state === 'running' || reason === 'restart_pause' || (restarts ?? ranMs) !== undefined
-  const own = tasks.filter((one) => one.server === key && hasRun(one))
-  return [...new Set(own.flatMap(({ folder }) => folder?.git?.commit ?? []))]
-}

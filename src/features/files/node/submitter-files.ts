@@ -59,7 +59,7 @@ import {
 } from './earlier-task-warnings.ts'
 import { COLLECT_RESULTS, DELETE_SERVER_DATA } from './messages.ts'
 import { resultsIdOf } from './results-id.ts'
-import { checkServerData, type EarlierServer, listServerCommits } from './server-data.ts'
+import { checkServerData, type EarlierServer } from './server-data.ts'
 import {
   type FileTransferNetwork,
   isTransientTransferError,
@@ -158,7 +158,7 @@ export class SubmitterFiles implements ResultDownloadService {
       also: isLater ? [] : also,
       keep,
       serverData: servers.flatMap(({ downloaded }) => downloaded),
-      serverCommits: key === undefined ? undefined : listServerCommits(key, ofFolder),
+      serverCommits: request.folderSeen?.serverCommits,
       after,
       start,
       checkpoint,

@@ -134,6 +134,8 @@ export const taskSchema = z.object({
   retryOf: optional(taskIdField),
   /** The task that `populi retry` has put in the place of this one, while it waited. */
   successor: optional(taskIdField),
+  /** In the reply to `submit`: the unfinished task of the same server, which stops for this one. */
+  replaced: optional(taskIdField),
   /** In the reply to `cancel`: the tasks that are cancelled too, because they come after this one. */
   dependents: optional(list(z.object({ taskId: taskIdField, name: text }))),
   /** In the reply to `retry`: the tasks that the new one comes after, which repeat those in the old one's `--after`. */
@@ -503,6 +505,9 @@ export type RunRequest = z.infer<typeof runRequestSchema> & {
   /** Details of `folder` to store in the task's record: its git state, and the id ranges of the tasks whose results it receives. */
   readonly folderSeen?:
     | {
+        /** For the scan of a server with a key: the commits with which it has run. */
+        readonly serverCommits?: readonly string[]
+
         readonly git?: { commit: string; isDirty: boolean } | undefined
         readonly after?: readonly (readonly [number, number])[] | undefined
         readonly hasEnvFile?: boolean | undefined

@@ -81,15 +81,15 @@ export class Household {
 
   async begin(
     worker: Worker,
-    { task, partOf }: { task: string; partOf?: string },
+    { task, partOf, server }: { task: string; partOf?: string; server?: string },
     workspace = 'desk-project',
   ): Promise<Begun> {
-    const request = { workspace, name: 'project', execution: task, isMember: partOf !== undefined }
+    const request = { workspace, name: 'project', execution: task, server, isMember: partOf !== undefined }
     const filled = await this.served(
       'desk',
       { kind: 'sent', task, partOf },
       (from) => this.call(worker, 'fill', { ...request, from }),
-      await this.call(worker, 'greet', { workspace, name: 'project', execution: task }),
+      await this.call(worker, 'greet', { workspace, name: 'project', execution: task, server }),
     )
     return { ...filled, task, partOf, worker }
   }
