@@ -1,7 +1,6 @@
 /** `--env`, `--env-file` and `--secret`. All values are treated as secrets, except those of `--env NAME=VALUE`. */
 
 import { isAbsolute, relative } from 'node:path'
-import type { Command } from 'commander'
 import {
   CodedError,
   describeFileError,
@@ -14,11 +13,9 @@ import {
   type TaskId,
 } from '../base/index.ts'
 import type { RetryChanges, RunRequest, TaskView } from '../node/control/index.ts'
-import { parseSecretName } from '../node/task-options/index.ts'
 import type { Cli } from './command.ts'
 import { parseEnvFile } from './env-file.ts'
 import { absolutePath, type CliIo } from './io.ts'
-import { repeatableOptionParser } from './options.ts'
 import { printable } from './render/text.ts'
 
 interface Layer {
@@ -39,20 +36,6 @@ type Variables = Pick<RunRequest, 'env' | 'secrets' | 'secretValues'>
 interface Variable {
   readonly value?: string
   readonly source?: string
-}
-
-export function addRetryVariableOptions(command: Command): Command {
-  return command
-    .option(
-      '--env <name>',
-      'take this secret from this shell (default: from where the task had it); can be repeated',
-      (text: string, before: Layer['env'] = {}) => ({ ...before, [parseSecretName('--env', text)]: null }),
-    )
-    .option(
-      '--env-file <file>',
-      'take the secrets of the task from this file; can be repeated',
-      repeatableOptionParser((path) => path),
-    )
 }
 
 /** The variables given as `--env NAME=VALUE`. */

@@ -134,7 +134,9 @@ it.runIf(labBlocker() === undefined && hasJupyter)(
         content: { cells, metadata: {}, nbformat: 4, nbformat_minor: 4 },
       })
     }
-    const restartAll = () => Promise.all(Object.keys(servers).map((name) => laptop.cli(['restart', name])))
+    /** `restart` exits with 1 if it sees a broken server end, which depends on the speed of the machine. */
+    const restartAll = (isBroken: boolean) =>
+      Promise.all(Object.keys(servers).map((name) => laptop[isBroken ? 'call' : 'cli'](['restart', name])))
     const reboot = async (isCut: boolean) => {
       if (isCut) await onDisk('cutPower')
       await desk.end(isCut ? 'SIGKILL' : 'SIGTERM')
@@ -154,7 +156,7 @@ it.runIf(labBlocker() === undefined && hasJupyter)(
     await checkAndAdd('v0')
     for (let update = 1; update <= 10; update++) {
       edit(`v${update}`, update === BROKEN_UPDATE ? 'no such (\n' : '')
-      await restartAll()
+      await restartAll(update === BROKEN_UPDATE)
       if (update === BROKEN_UPDATE) {
         await expect
           .poll(async () => (await laptop.cli(['status'])).match(/keeps ending/g), PATIENT)

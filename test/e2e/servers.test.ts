@@ -33,7 +33,9 @@ it.each(['here', 'nas'])(
     )
     await shows('rows 1 v1')
 
-    expect((await user.does(`echo v2 > version; python3 app.py 0; populi restart ${name}`)).err).toBe('')
+    expect((await user.does(`echo v2 > version; python3 app.py 0; populi restart ${name}`)).err).toBe(
+      'populi: changed in the folder: version\n',
+    )
     await shows('rows 2 v2')
 
     expect(await user.out(`populi cancel ${name}`)).toContain('downloaded')
@@ -96,17 +98,38 @@ it('an update replaces the code, and leaves what the server has written, deleted
   await user.does('populi cancel files')
 })
 
-it('a second server with the same name has data of its own, and other tasks get none', async () => {
+it('a name keeps its state through a second submit, git stash and a new command, and other tasks get none', async () => {
   const user = new UserShell(mesh.get('laptop'))
-  const serve = `${submit('twin', 'here')} sh -c 'echo >> starts; wc -l < starts; exec sleep 999'`
-  const ids = [await user.out(serve), await user.out(serve)]
-  for (const id of ids) await user.until(`populi logs ${id}`, /^1$/)
-  expect(await user.out('populi run --files --on desk -- ls')).toBe('')
+  const count = `sh -c 'echo >> state; echo $(wc -l < state)$MARK; exec sleep 999'`
+  const again = `populi submit --files --on desk --restart always --name web -- ${count}`
+  await user.does(
+    `touch state app; git init -qb main; git add .; git commit -qm seed; ${submit('web', 'nas')} ${count}`,
+  )
+  await user.until('populi logs web', /^1$/)
+  expect(await user.type(`${submit('web', 'here')} ${count}`)).toMatchObject({ code: 4, out: '' })
+  expect((await user.does(again)).err).toContain('it replaces the server of task')
+  await user.until('populi logs web', /^2$/)
+  expect(await user.out('populi run --files --on desk -- cat state')).toBe('')
   expect(await user.type('populi restart last')).toMatchObject({
     code: 4,
     err: expect.stringContaining('`populi retry '),
   })
-  await user.does(`populi cancel ${ids.join(' ')}`)
+
+  await user.does(`populi cancel web; test -s state; ${submit('web', 'nas')} ${count}`)
+  await user.until('populi logs web', /^3$/)
+  const { out, err } = await user.does(
+    `git stash -q; git checkout -qb new; echo >> app; populi restart web --env MARK=x -- ${count} more`,
+  )
+  expect(out).toMatch(/^\d+$/)
+  expect(err.trimEnd().replaceAll('populi: ', '').split('\n')).toEqual([
+    `command: ${count} -> ${count} more`,
+    'branch: main -> new',
+    '$MARK: none -> set',
+    'changed in the folder: app, state',
+    'not uploaded, because the server has a newer version: state; `populi cp` replaces it on purpose',
+  ])
+  await user.until('populi logs web', /^4x$/)
+  await user.does('populi cancel web')
 })
 
 it('a crash loop is a problem on every admin, notifies once, and ends with an update', async () => {
@@ -124,6 +147,11 @@ it('a crash loop is a problem on every admin, notifies once, and ends with an up
   await other.until('populi doctor', problem)
   await expect.poll(() => existsSync(messages)).toBe(true)
 
+  expect(await user.type(`echo 'def (' > app.py; populi restart loop`)).toMatchObject({
+    code: 1,
+    out: expect.stringMatching(/^\d+$/),
+    err: expect.stringMatching(/loop has ended at once.*SyntaxError/s),
+  })
   await user.does(`echo 'import time; time.sleep(999)' > app.py; populi restart loop`)
   await other.until('populi status | grep -c problem', '0')
   expect(readFileSync(messages, 'utf8').trim()).toBe(

@@ -85,7 +85,7 @@ function combineFolders({ folder }: RunRequest, changes: RetryChanges): RunReque
     ...folder,
     also: [...folder.also.filter(isUploaded), ...also],
     alsoIfThere: folder.alsoIfThere?.filter(isUploaded),
-    keep: kept,
+    keep: kept.length > 0 ? kept : undefined,
   }
 }
 
