@@ -45,7 +45,7 @@ it.each(['here', 'nas'])(
     await shows('rows 3 v3')
 
     const tried = await user.does(
-      `rm app.*db*; populi files ${name} --get; python3 app.py 0; python3 app.py 0; populi restart ${name}`,
+      `rm app.*db*; populi files ${name} --get; python3 app.py 0; python3 app.py 0; ${serve}`,
     )
     await shows('rows 4 v3')
     expect(tried.err + (await user.out(`populi logs ${name} 2>&1`))).toContain(
@@ -65,10 +65,11 @@ it('an update replaces the code, and leaves what the server has written, deleted
   const user = new UserShell(mesh.get('laptop'))
   const script = `[ -e began ] || { echo server | tee both theirs gone-here > began; rm deleted; git init -q wiki; mkdir -m 700 data; }
     grep -r . --exclude-dir=.git . | sort; ls -d wiki/.git; stat -c %a data; echo end; exec sleep 999`
+  const serve = `${submit('files', 'nas')} sh -c '${script}'`
   await user.does(`mkdir old; for name in code both theirs deleted gone-here old/code; do echo first > $name; done
-    ${submit('files', 'nas')} sh -c '${script}'`)
+    ${serve}`)
   await user.until('populi logs files', 'end')
-  await user.does('echo edit | tee code both > new; rm -r old gone-here; mkdir data; populi restart files')
+  await user.does(`echo edit | tee code both > new; rm -r old gone-here; mkdir data; ${serve}`)
   const expected = [
     'began:server',
     'both.kept-1:server',
@@ -86,9 +87,7 @@ it('an update replaces the code, and leaves what the server has written, deleted
     err: 'populi: the both that was made on the worker is now called both.kept-1\n',
   })
 
-  await user.does(
-    `populi files files --get; populi exec files -- sh -c 'echo newer > theirs'; populi restart files`,
-  )
+  await user.does(`populi files files --get; populi exec files -- sh -c 'echo newer > theirs'; ${serve}`)
   await user.until('populi logs files', 'end')
   expect(await user.does('populi logs files')).toEqual({
     code: 0,
@@ -147,12 +146,12 @@ it('a crash loop is a problem on every admin, notifies once, and ends with an up
   await other.until('populi doctor', problem)
   await expect.poll(() => existsSync(messages)).toBe(true)
 
-  expect(await user.type(`echo 'def (' > app.py; populi restart loop`)).toMatchObject({
+  expect(await user.type(`populi restart loop -- sh -c 'if then'`)).toMatchObject({
     code: 1,
     out: expect.stringMatching(/^\d+$/),
-    err: expect.stringMatching(/loop has ended at once.*SyntaxError/s),
+    err: expect.stringMatching(/loop has ended at once.*syntax error/is),
   })
-  await user.does(`echo 'import time; time.sleep(999)' > app.py; populi restart loop`)
+  await user.does('populi restart loop -- sleep 999')
   await other.until('populi status | grep -c problem', '0')
   expect(readFileSync(messages, 'utf8').trim()).toBe(
     'The server "loop" on desk keeps ending with exit code 1.',

@@ -14,8 +14,8 @@ export const BATCH_LIMITS = {
   restartPauseMsMax: 300_000,
   /** After this many early ends in a row, a server is listed as a problem. */
   serverLoopEnds: 3,
-  /** How long `populi restart` watches a server that has started. It covers a syntax error or a missing module. */
-  serverWatchedMs: 1500,
+  /** How long `populi restart` watches a server that has started. It covers a syntax error or a missing module, also on a busy machine. */
+  serverWatchedMs: 3000,
   /** A server in a crash loop counts as up again when it has run this long, and twice as long as before its last end. */
   serverProvenMsMin: 30_000,
   /** A server that waits or is out of reach for this long is listed as a problem. A reboot is shorter. */
