@@ -10,7 +10,8 @@ import { formatReasonWithCode } from '../render/task.ts'
 import { duration, formatNodeClockSkews } from '../render/time.ts'
 
 const SINCE_MS_MAX = 90 * DAY_MS
-const INTERNAL_FIELDS = ['peer', 'scope', 'learners', 'log']
+/** These are for debugging, or the same in each call. */
+const WIDE_FIELDS = ['peer', 'scope', 'learners', 'log', 'remote', 'http', 'data']
 
 export function addStatusCommand(cli: Cli, program: Command): void {
   addCommand<{ wide?: boolean; since?: number }>(cli, program, 'status', {
@@ -34,7 +35,10 @@ export function addStatusCommand(cli: Cli, program: Command): void {
       'report the tasks since then, such as 17:30 or 3d (default: 24h)',
       sinceOptionParser('--since', SINCE_MS_MAX, cli.io),
     )
-    .option('--wide', 'also show ids, votes, the replicated log and addresses, as in a pipe')
+    .option(
+      '--wide',
+      'also show ids, votes, the replicated log, lending, addresses and the data directory, as in a pipe',
+    )
 }
 
 function renderStatus(cli: Cli, status: StatusView, isWide: boolean): string {
@@ -43,7 +47,7 @@ function renderStatus(cli: Cli, status: StatusView, isWide: boolean): string {
   const countListed = (what: 'unfinishedTasks' | 'runningHere'): number =>
     status[what] - (status.unlisted?.[what] ?? 0)
   const hidden = [
-    ...INTERNAL_FIELDS,
+    ...WIDE_FIELDS,
     ...(authority.leader === undefined ? [] : ['authority', 'voters']),
     ...(status.peerAddresses.length === 0 ? [] : ['listen']),
   ]

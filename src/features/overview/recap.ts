@@ -59,7 +59,10 @@ export async function collectRecap(
   )
   // A schedule that fails every minute takes one entry.
   const failed = [...Map.groupBy(unrepaired.flat(), ({ schedule, taskId }) => schedule ?? taskId).values()]
-  const restarted = tasks.filter(({ restarts }) => restarts !== undefined && restarts.atUnixMs >= sinceUnixMs)
+  const restarted = tasks.filter(
+    ({ restarts, state }) =>
+      restarts !== undefined && restarts.atUnixMs >= sinceUnixMs && state !== 'cancelled',
+  )
   const list = mesh ? 'tasks --mesh' : 'tasks'
   const max = LIMITS.recapTasksMax
   const failures = await Promise.all(
@@ -67,7 +70,11 @@ export async function collectRecap(
       .slice(0, max)
       .flatMap(([task, ...earlier]) => (task ? describeFailure(control, task, earlier.length, query) : [])),
   )
-  const unasked = [...new Set(pages.flatMap((page) => page.unasked.map(({ node }) => node)))]
+  // Most machines that are off have no tasks, and `nodes` shows that they are off.
+  const recent = [...found, ...local.filter((task) => endOf(task) >= sinceUnixMs)]
+  const unasked = [...new Set(pages.flatMap((page) => page.unasked.map(({ node }) => node)))].filter((node) =>
+    recent.some(({ submitter }) => submitter === node),
+  )
   const gaps = [
     ...(unasked.length > 0 ? [`tasks of ${formatTruncatedList(unasked)}, which cannot be asked`] : []),
     ...(pages.some(({ next }) => next !== undefined) ? ['older tasks, because there are too many'] : []),
@@ -185,7 +192,10 @@ function describeRestart(task: TaskView, nowUnixMs: number): RecapEntry {
   const { taskId, state, restarts } = task
   const { count = 1, atUnixMs = nowUnixMs, reason } = restarts ?? {}
   const when = `${count === 1 ? '' : `${count} times, last `}${ago(nowUnixMs - atUnixMs)}`
-  const why = reason === undefined ? '' : `: ${formatReasonSentence(reason)}`
+  const why =
+    reason === undefined
+      ? ''
+      : `: ${reason === 'restart_pause' ? 'its command had ended' : formatReasonSentence(reason)}`
   return {
     kind: 'restarted',
     taskId,

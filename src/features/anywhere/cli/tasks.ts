@@ -32,6 +32,13 @@ const ENDED_LISTED = 20
 /** The default limit with `--all` or `--state`. It exceeds the task journal's capacity, so the whole journal is listed. */
 const MANY_LISTED = 1000
 export const ENDED_STATES: readonly TaskState[] = ['completed', 'failed', 'cancelled']
+/** What the steps of placement mean to a person. */
+const PLAIN_STATES: Partial<Record<TaskState, string>> = {
+  placing: 'queued',
+  leasing: 'starting',
+  offered: 'starting',
+  fallback: 'interrupted',
+}
 
 interface TasksOptions extends TaskFilters {
   readonly all?: boolean
@@ -80,7 +87,7 @@ export function addTasksCommand(cli: Cli, program: Command): void {
       integerOptionParser('--limit', LIMITS.historyTasksMax),
     )
     .option('--before <task>', 'list only tasks that were submitted before this one')
-    .option('--wide', 'also show leases, as in a pipe')
+    .option('--wide', 'also show leases and the exact states, as in a pipe')
 }
 
 async function list(cli: Cli, options: TasksOptions, words: readonly string[]): Promise<void> {
@@ -108,7 +115,7 @@ async function list(cli: Cli, options: TasksOptions, words: readonly string[]): 
   const unasked = [
     ...new Map([...unfinished.unasked, ...ended.unasked].map((one) => [one.node, one])).values(),
   ]
-  const shown = columns(cli.io.now(), tasks, mesh).filter(
+  const shown = columns(cli.io.now(), tasks, mesh, cli.showsInternals(options.wide)).filter(
     ({ title }) => title !== 'LEASE' || cli.showsInternals(options.wide),
   )
   await cli.answer(mesh ? { tasks, unasked, next: ended.next } : tasks, () =>
@@ -165,7 +172,12 @@ export async function collectTasks(
   return all
 }
 
-function columns(now: number, tasks: readonly TaskView[], isMesh: boolean): readonly Column<TaskView>[] {
+function columns(
+  now: number,
+  tasks: readonly TaskView[],
+  isMesh: boolean,
+  isWide: boolean,
+): readonly Column<TaskView>[] {
   const origin: Column<TaskView> = isMesh
     ? { title: 'FROM', cell: ({ typedOn, submitter }) => typedOn ?? submitter }
     : { title: 'LEASE', align: 'right', cell: (task) => task.leaseId }
@@ -175,7 +187,11 @@ function columns(now: number, tasks: readonly TaskView[], isMesh: boolean): read
   }
   return [
     { title: 'TASK', align: 'right', cell: (task) => task.taskId },
-    { title: 'STATE', cell: (task) => task.state, colour: (task) => stateColour(task.state) },
+    {
+      title: 'STATE',
+      cell: ({ state }) => (isWide ? state : (PLAIN_STATES[state] ?? state)),
+      colour: (task) => stateColour(task.state),
+    },
     { title: 'NODE', cell: (task) => task.members?.map(({ node }) => node).join(',') || task.node },
     origin,
     ...(tasks.some(({ typedOn }) => typedOn !== undefined) ? [keeper] : []),
