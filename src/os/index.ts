@@ -21,6 +21,7 @@ export {
   isInOtherNamespace,
   processHasMount,
   readPidInContainer,
+  removeTerminalGroup,
 } from './linux/namespaced.ts'
 export {
   type InterfaceKind,

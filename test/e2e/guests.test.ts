@@ -120,7 +120,7 @@ describe.skipIf(!canRun)('an admin that lends, and a submitter', () => {
 
   it('a guest gets no more with ssh, neither in a session nor through a forward', async () => {
     const ssh = (...words: string[]) => typedIn(project, laptop, ['ssh', ...words])
-    expect(await ssh('desk', `${attempts()}; echo in`)).toMatchObject({ code: 0, out: 'in\n' })
+    expect(await ssh('desk', `${attempts()}; echo in`)).toMatchObject({ code: 0, out: 'in\n', err: '' })
     expect(await ssh('-tt', 'desk', 'tty')).toMatchObject({ code: 0, out: '/dev/pts/0\r\n' })
     const { host } = new URL(facade)
     const forward = laptop.start(['ssh', '-W', host, 'desk'], project)

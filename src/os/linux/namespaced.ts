@@ -40,3 +40,6 @@ export function isInOtherNamespace(pid: number, kind: 'net' | 'user'): boolean {
     return false
   }
 }
+
+/** Edits `/etc/group` for an `sshd` in a user namespace. It would give its terminals to the group `tty`, which has no id there, and give up. */
+export const removeTerminalGroup = (groups: string): string => groups.replace(/^tty:.*\n/m, '')

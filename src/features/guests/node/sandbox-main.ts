@@ -6,11 +6,11 @@
 
 import { readFileSync, realpathSync, writeSync } from 'node:fs'
 import { constants } from 'node:os'
-import { findDesktopSocket } from '../../../os/index.ts'
+import { findDesktopSocket, removeTerminalGroup } from '../../../os/index.ts'
 import { CurrentProcessSyscalls } from '../../../os/native/index.ts'
 import { mountOptions } from '../core/mounts.ts'
 import { buildKeyringSeccompFilter } from '../core/system-calls.ts'
-import { unwrapVariables } from '../core/variables.ts'
+import { GUEST_HOME, unwrapVariables } from '../core/variables.ts'
 import { completeSandboxMounts, type SandboxLaunchPlan } from './launch-plan.ts'
 import { buildGuestResolvConf, buildNsenterOptions, createGuestNetwork } from './network.ts'
 import { readIfAccessible } from './private-paths.ts'
@@ -40,9 +40,11 @@ function becomeBubblewrap([json = '', ...rest]: readonly string[]): void {
     network === undefined ? [bwrap] : launchInNetwork(own, bwrap, network)
   const edited = [
     ...(network ? editedFileOptions(own, '/etc/resolv.conf', buildGuestResolvConf) : []),
-    // `sshd` would give its terminals to the group `tty`, which has no id in the sandbox, and then give up.
     ...(plan.isConnection
-      ? editedFileOptions(own, '/etc/group', (text) => text.replace(/^tty:.*\n/m, ''))
+      ? [
+          ...editedFileOptions(own, '/etc/group', removeTerminalGroup),
+          ...editedFileOptions(own, '/etc/passwd', moveHome),
+        ]
       : []),
   ]
   const { options, outside } = unwrapVariables(process.env)
@@ -63,6 +65,13 @@ function launchInNetwork(
   own.passOnlyStandardStreams(keepAlive)
   return [network.nsenter, ...buildNsenterOptions(pid), bwrap, '--sync-fd', String(keepAlive)]
 }
+
+/** `sshd` enters the home folder that this file names, which a guest cannot see. */
+const moveHome = (passwd: string): string =>
+  passwd.replace(
+    new RegExp(`^([^:]*:[^:]*:${process.getuid?.()}:[^:]*:[^:]*:)[^:]*`, 'gm'),
+    `$1${GUEST_HOME}`,
+  )
 
 const editedFileOptions = (
   own: CurrentProcessSyscalls,

@@ -256,7 +256,7 @@ class SamePathFiles {
     if (isConfined) return { ...command, cwd, env }
     // Another copy may have been evicted since.
     const paths = others.filter((path) => !path.startsWith(this.host.dataDir) || existsSync(path))
-    const wrapper = this.mounts.wrap(copy, [root, ...paths], cwd, readOnly)
+    const wrapper = this.mounts.wrap(copy, [root, ...paths], cwd, readOnly, command.connection)
     return {
       ...command,
       argv: [...wrapper, ...argv],

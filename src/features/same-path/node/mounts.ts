@@ -17,7 +17,7 @@ import {
 } from 'node:fs'
 import { dirname, join, relative, resolve } from 'node:path'
 import { BUBBLEWRAP_HINTS, LIMITS, PROJECT_TOOLS, tryOrUndefined } from '../../../base/index.ts'
-import { readUserNamespaceSettings } from '../../../os/index.ts'
+import { readUserNamespaceSettings, removeTerminalGroup } from '../../../os/index.ts'
 
 /** bubblewrap stays as the command's parent, and must outlive a signal to their group while the command saves its work. */
 const SIGNALS = 'HUP,INT,QUIT,TERM,USR1,USR2'
@@ -121,6 +121,7 @@ export class CopyMounts {
     paths: readonly string[],
     cwd: string,
     readOnly: readonly string[] = [],
+    runsSshd = false,
   ): [string, ...string[]] {
     const points = paths.map(splitAtExisting)
     // A folder that this account cannot write is rebuilt with more entries, and is read-only again afterwards.
@@ -142,14 +143,15 @@ export class CopyMounts {
       ...readOnly.flatMap((folder) => ['--ro-bind', folder, folder]),
       ...rebuilt.flatMap((folder) => ['--remount-ro', folder]),
       ...listSshIncludes(PROJECT_TOOLS.sshConfig).flatMap((path) => this.mountOwnCopy(path)),
+      ...(runsSshd ? this.mountOwnCopy(resolveMountPoint('/etc/group'), removeTerminalGroup) : []),
       ...['--chdir', cwd],
     ])
   }
 
-  private mountOwnCopy(path: string): string[] {
+  private mountOwnCopy(path: string, edit = (text: string) => text): string[] {
     const own = join(this.stateFolder, 'ssh-includes', encodeURIComponent(path))
     const copy = (): string[] => {
-      const text = readFileSync(path, 'utf8')
+      const text = edit(readFileSync(path, 'utf8'))
       mkdirSync(dirname(own), { recursive: true })
       if (tryOrUndefined(() => readFileSync(own, 'utf8')) !== text) writeFileSync(own, text, { mode: 0o600 })
       return ['--ro-bind', own, path]
