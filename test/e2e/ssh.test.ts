@@ -38,6 +38,15 @@ get http://127.0.0.1:8003/page; get -x socks5://127.0.0.1:8005 http://127.0.0.1:
 ssh -S shared -o ProxyCommand=false $H 'curl -s http://127.0.0.1:8004/page'
 ssh -qS shared -O exit $H; kill $own; ssh $H 'kill $(cat site/pid) && echo the server was still there'`
 
+/** Each host starts the servers of tmux and screen, and gets the start of VS Code's script. The last line finds its server again. */
+const SERVERS = String.raw`
+gpu='tmux run "echo \"<\$(printf %.3s \$CUDA_VISIBLE_DEVICES)>\" >~/seen"; cat ~/seen'
+for host in desk dev; do
+  ssh $host.populi "tmux new -d; $gpu; screen -dmS one; until screen -ls | grep -c '[.]one'; do :; done | tail -1"
+  printf '%s\n' 'VSCODE_AGENT_FOLDER="$HOME/.vscode-server"' 'echo $VSCODE_AGENT_FOLDER' | ssh -T $host.populi sh
+done
+ssh dev.populi "$gpu"`
+
 describe.skipIf(reason !== undefined)('a laptop and a desk with accounts of their own', () => {
   let lab: NetworkLab
   let anna: TestAccount
@@ -75,6 +84,8 @@ describe.skipIf(reason !== undefined)('a laptop and a desk with accounts of thei
     }
     return { echo, ended: once(child, 'exit') }
   }
+  const inDesk = (...argv: string[]) =>
+    once(spawn('nsenter', ['--mount', `--target=${desk.pid}`, ...argv]), 'exit')
   const states = async () =>
     new Set(
       (await laptop.json(z.array(z.looseObject({ state: z.string() })), ['tasks'])).map(({ state }) => state),
@@ -122,12 +133,12 @@ describe.skipIf(reason !== undefined)('a laptop and a desk with accounts of thei
     fake.set([])
     await formMesh(desk, [laptop], () => undefined)
     for (const node of [desk, laptop]) await node.cli(['lend', 'on'])
-    anna.sh(`mkdir bin .ssh; ssh-keygen -qt ed25519 -N '' -f key; ssh-keygen -lf key >fingerprint
-      printf '#!/bin/sh\\nexec %s %s "$@"\\n' ${process.execPath} ${CLI} >bin/populi; chmod +x bin/populi
-      printf 'Host real\\n HostName 10.99.0.1\\n Port 2222\\n User ${service.name}\\n IdentityFile ~/key\\n StrictHostKeyChecking no\\n LogLevel ERROR\\n' >.ssh/config`)
+    anna.sh(`mkdir bin; ssh-keygen -qt ed25519 -N '' -f key; ssh-keygen -lf key >fingerprint
+      printf '#!/bin/sh\\nexec %s %s "$@"\\n' ${process.execPath} ${CLI} >bin/populi; chmod +x bin/populi`)
     writeFileSync(join(lab.folder, 'key.pub'), readFileSync(join(anna.home, 'key.pub')))
     await vi.waitFor(async () => expect(await sh('populi ssh desk true')).toMatchObject({ code: 0 }), PATIENT)
-    await sh('populi ssh --config >> ~/.ssh/config')
+    await sh(`script -qec 'populi ssh --config' /dev/null
+      printf 'Host real\\n HostName 10.99.0.1\\n Port 2222\\n User ${service.name}\\n IdentityFile ~/key\\n StrictHostKeyChecking no\\n LogLevel ERROR\\n' >>.ssh/config`)
   })
 
   afterAll(async () => {
@@ -148,6 +159,18 @@ describe.skipIf(reason !== undefined)('a laptop and a desk with accounts of thei
     expect(ours).toEqual(real)
   })
 
+  it('the configuration serves a later machine with another account, and replaces or overrules earlier lines', async () => {
+    const user = 'ssh -TG desk.populi | grep "^user "'
+    const { out, err } = await sh(`cp .ssh/config before; trap 'cp before .ssh/config' EXIT
+      populi ssh --config >>.ssh/config; cmp before .ssh/config
+      populi ssh --config | sed 's/User .*/User other/' >lines; rm -r ${laptop.dataDir}/ssh/accounts; ssh -F lines desk.populi id -un
+      sed "/Include/d; s/ '%r@%h'//" lines >.ssh/config; ssh -l ${service.name} desk.populi echo lines of 0.5
+      populi ssh --config >>.ssh/config; ${user}
+      { echo 'User mine'; cat lines; } >.ssh/config; populi ssh --config >>.ssh/config; ${user}; ssh -TG elsewhere | grep '^user '`)
+    const own = `user ${service.name}\n`
+    expect([out, err]).toEqual([`${service.name}\nlines of 0.5\n${own}${own}user mine\n`, ''])
+  })
+
   it('beside a project file, rsync and tar put a backup on the machine, with its spaces', async () => {
     const { out, err } =
       await sh(`mkdir -p 'project/My Photos'; cd project; echo 'files = true' >populi.project.toml; echo 1 >'My Photos/a'
@@ -158,7 +181,7 @@ describe.skipIf(reason !== undefined)('a laptop and a desk with accounts of thei
 
   it("a task's name is a host with its GPU, variables and folder, and a machine has no GPU", async () => {
     const submitted = await sh(
-      'mkdir thesis; cd thesis; echo 42 >data; TOKEN=hidden-value populi submit --keeper here --name dev --on desk --gpus 1 --files --env TOKEN -- sleep 1h',
+      'mkdir thesis; cd thesis; echo 42 >data; TOKEN=hidden-value populi submit --keeper here --name dev --on desk --gpus 1 --same-path --env TOKEN -- sleep 1h',
     )
     expect(submitted.code, submitted.err).toBe(0)
     onTestFinished(async () => void (await sh('populi cancel dev')))
@@ -166,9 +189,15 @@ describe.skipIf(reason !== undefined)('a laptop and a desk with accounts of thei
     await expect
       .poll(() => sh(`populi ssh dev ${line}`), PATIENT)
       .toEqual({ code: 0, out: '42\nhidden-value GPU\n', err: '' })
-    expect(await sh(`scp -o User=${service.name} dev.populi:data fetched; cat fetched`)).toMatchObject({
-      out: '42\n',
-    })
+    const copied = await sh(
+      `scp dev.populi:data fetched; scp fetched 'dev.populi:~/z'; ssh -tt dev.populi 'tty; pwd' 2>/dev/null`,
+    )
+    expect(copied.out, copied.err).toMatch(new RegExp(`^/dev/pts/\\d+\r\n${anna.home}/thesis\r\n$`))
+    expect(service.sh('cat z')).toBe('42\n')
+    onTestFinished(async () => void (await sh(`ssh desk.populi 'tmux kill-server; screen -X quit'`)))
+    const servers = await sh(SERVERS)
+    const [ofMachine, ofTask] = [`${service.home}/.vscode-server`, `${service.home}/.vscode-server/tasks/dev`]
+    expect(servers.out, servers.err).toBe(`<>\n1\n${ofMachine}\n<GPU>\n1\n${ofTask}\n<GPU>\n`)
     expect(await sh(`populi ssh desk 'echo "<$CUDA_VISIBLE_DEVICES>"'`)).toMatchObject({ out: '<>\n' })
   })
 
@@ -190,14 +219,21 @@ describe.skipIf(reason !== undefined)('a laptop and a desk with accounts of thei
   it('a missing ssh or sshd gives the command that installs it', async () => {
     const without = await sh('mkdir few; ln -s /bin/sh few; PATH=$PWD/few ~/bin/populi ssh desk')
     expect(without).toMatchObject({ code: 127, err: expect.stringContaining('apt install openssh-client') })
-    const hide = ['--mount', `--target=${desk.pid}`]
-    const inDesk = (...argv: string[]) => once(spawn('nsenter', [...hide, ...argv]), 'exit')
     await inDesk('mount', '-t', 'tmpfs', 'tmpfs', '/usr/sbin')
     onTestFinished(async () => void (await inDesk('umount', '/usr/sbin')))
     expect(await sh('populi ssh desk')).toMatchObject({
       code: 255,
       err: expect.stringContaining('apt install openssh-server'),
     })
+  })
+
+  it('where a plain account cannot have a terminal of sshd, the error has the command that fixes it', async () => {
+    await inDesk('mount', '--options-mode=ignore', '-o', 'remount,mode=600', '/dev/pts')
+    const { code, err } = await sh('ssh -tt desk.populi tty')
+    const [, cure = ''] = /`sudo ([^`]*)`/.exec(err) ?? []
+    await inDesk('sh', '-c', cure)
+    expect(code, err).toBe(255)
+    expect(await sh('ssh -tt desk.populi tty'), err).toMatchObject({ code: 0 })
   })
 
   it("the guide's deploy key reaches a private repository", async () => {

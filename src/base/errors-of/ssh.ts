@@ -24,6 +24,18 @@ export const SSH_ERRORS = {
     'commands on {name} run as the account {account}',
     403,
     4,
-    'use {account}@{name}.populi as the host, or renew the lines of `populi ssh --config`',
+    'use {account}@{name}.populi as the host, or type `populi ssh --config` and connect again',
+  ),
+  'ssh.no_terminal': entry(
+    '`sshd` on {name} cannot give its terminal to the group tty',
+    503,
+    1,
+    'type `sudo mount -o remount,gid=tty,mode=620 /dev/pts` on that machine; for a task with a mounted folder, update Populi Mesh there',
+  ),
+  'ssh.config_not_written': entry(
+    'cannot write to {path}: {reason}',
+    500,
+    6,
+    '`populi ssh --config | cat` prints the lines, which belong at the top of the configuration of ssh',
   ),
 } as const satisfies Record<string, ErrorEntry>

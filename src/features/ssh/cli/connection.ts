@@ -1,14 +1,14 @@
 /** `populi ssh --stdio`, the `ProxyCommand` of ssh: joins standard input and output to an `sshd` that runs as a task. */
 
-import { setDefaultHighWaterMark } from 'node:stream'
-import { CodedError, KiB, LOGIN_SHELL_SCRIPT, MiB, quoteForShell, type TaskId } from '../../../base/index.ts'
+import { spawnSync } from 'node:child_process'
+import { addAbortSignal, Readable, setDefaultHighWaterMark } from 'node:stream'
+import { CodedError, KiB, MiB, type TaskId, tryOrUndefined } from '../../../base/index.ts'
 import { type Cli, exitCodeOfTask, locateRunningTask } from '../../../cli/index.ts'
 import { findTaskFailureHint, formatTaskEndClause } from '../../../cli/render/index.ts'
-import type { RunEvent, TaskView } from '../../../node/control/index.ts'
+import type { RunEvent, RunRequest, TaskView } from '../../../node/control/index.ts'
+import { saveAccount } from './config.ts'
 import { ensureKey, HOST_SUFFIX } from './keys.ts'
-
-const EXIT_NO_SERVER = 90
-const EXIT_OTHER_ACCOUNT = 91
+import { buildServerScript, EXIT_NO_SERVER, EXIT_OTHER_ACCOUNT } from './server-script.ts'
 
 /**
  * During a copy, ssh writes a packet for each 32 KiB that it sends, and a window update for each 96 KiB that it gets. Each write would
@@ -16,49 +16,29 @@ const EXIT_OTHER_ACCOUNT = 91
  */
 const COPY = { afterBytes: 16 * KiB, gatherMs: 8, bufferBytes: 2 * MiB }
 
-/**
- * Reads the user and both keys from its first lines of input. `sshd` gives a session new variables and the home folder, so the script
- * `session` restores those of the task. It is in memory, because they may be secrets. The exit code of `sshd`
- * only says how the client has left.
- */
-const SERVER = `
-sshd=$(PATH=$PATH:/usr/sbin:/sbin command -v sshd) || exit ${EXIT_NO_SERVER}
-read -r user && read -r client && read -r key || exit 0
-[ "$user" = "$(id -un)" ] || { echo "the account is $(id -un)" >&2; exit ${EXIT_OTHER_ACCOUNT}; }
-folder=$(mktemp -d -p /dev/shm 2>/dev/null || mktemp -d) || exit
-trap 'rm -r "$folder"' EXIT
-trap exit HUP INT TERM
-(
-  umask 077
-  printf %b "$key" >"$folder/key"
-  echo "$client" >"$folder/client"
-  unset START_SSHD SSH_AUTH_SOCK SSH_CLIENT SSH_CONNECTION SSH_ORIGINAL_COMMAND SSH_TTY TERM DISPLAY
-  export SHLVL=1 PWD
-  export -p
-  echo 'cd "$PWD"; [ "\${SSH_ORIGINAL_COMMAND+given}" ] || {'
-  echo ${quoteForShell([LOGIN_SHELL_SCRIPT])}
-  echo '}'
-  echo 'set -- "$SSH_ORIGINAL_COMMAND"; unset SSH_ORIGINAL_COMMAND; exec "$SHELL" -c "$1"'
-) >"$folder/session"
-for sftp in /usr/lib/openssh /usr/libexec/openssh /usr/lib/ssh /usr/libexec/ssh; do [ -x $sftp/sftp-server ] && break; done
-pam=
-if [ "$user" = root ]; then mkdir -p /run/sshd; grep -qs '^root:!' /etc/shadow && pam=-oUsePAM=yes; fi
-"$sshd" -ie -f /dev/null -h "$folder/key" -o "AuthorizedKeysFile $folder/client" -o "ForceCommand exec sh $folder/session" \\
-  -o "Subsystem sftp $sftp/sftp-server" $pam -o AuthenticationMethods=publickey -o StrictModes=no -o LogLevel=FATAL \\
-  -o PrintMotd=no -o PrintLastLog=no -o 'AcceptEnv LANG LC_*' -o X11Forwarding=yes -o ClientAliveInterval=1200
-exit 0`
+/** How long the end of the input may take to reach the node after SIGTERM. */
+const LEAVE_TIMEOUT_MS = 5000
 
-/** A machine, or else a running task. @throws CodedError `task.no_such_node`, `task.not_running` */
+/** Finds a machine, or else a running task, and saves its account for ssh. @throws CodedError `task.no_such_node`, `task.not_running` */
 export async function locateHost(cli: Cli, name: string) {
   const nodes = await cli.client.nodes()
   const machine = nodes.find(({ nodeId }) => nodeId === name.toLowerCase())
-  const place = machine
+  const place: Pick<RunRequest, 'on' | 'inside'> = machine
     ? { on: machine.nodeId }
     : await locateRunningTask(cli, name).catch((thrown: unknown) => {
         const isUnknown = thrown instanceof CodedError && thrown.exitCode < 4
         throw isUnknown ? new CodedError('ssh.no_host', { name }, { cause: thrown }) : thrown
       })
-  return { place, account: nodes.find(({ nodeId }) => nodeId === place.on)?.account }
+  const account = nodes.find(({ nodeId }) => nodeId === place.on)?.account
+  tryOrUndefined(() => saveAccount(cli.dataDir, name, account, machine !== undefined))
+  return { place, account }
+}
+
+/** scp sends `HOST:~/file` as `file`, since it expects a session to start at home. So only its command line tells the two apart. */
+function isScpWithHomePath({ io }: Cli): boolean {
+  const script = 'ps -ww -o args= -p $(ps -o ppid= -p $0)'
+  const { stdout } = spawnSync('sh', ['-c', script, `${process.ppid}`], { encoding: 'utf8', env: io.env })
+  return /^(\S*\/)?scp .*\S:~(\/|\s)/.test(stdout)
 }
 
 /** @returns the exit code. @throws CodedError */
@@ -69,12 +49,16 @@ export async function serveConnection(cli: Cli, user: string, name: string): Pro
     await ensureKey(dataDir, 'identity'),
     await ensureKey(dataDir, name.toLowerCase() + HOST_SUFFIX),
   ]
+  const task = place.inside
+    ? { name: name.toLowerCase(), execution: place.inside, startsAtHome: isScpWithHomePath(cli) }
+    : undefined
   let [isPassing, isRunning, isClosed, errors] = [false, false, false, '']
   let passedBytes = 0
+  const terminated = new AbortController()
   setDefaultHighWaterMark(false, COPY.bufferBytes)
   async function* input(): AsyncGenerator<Uint8Array> {
     yield Buffer.from(`${user}\n${identity.known}\n${host.secret.replaceAll('\n', '\\n')}\n`)
-    for await (const piece of io.stdin) {
+    for await (const piece of readUntil(io.stdin, terminated.signal)) {
       const isCopying = passedBytes + piece.length >= COPY.afterBytes
       passedBytes = 0
       yield piece
@@ -85,11 +69,11 @@ export async function serveConnection(cli: Cli, user: string, name: string): Pro
   const left = new AbortController()
   let result: TaskView | undefined
   /** ssh closes the input when it ends. The task stays for as long as something runs that was started in the background. */
-  const pass = async (task: TaskId): Promise<void> => {
+  const pass = async (id: TaskId): Promise<void> => {
     isPassing = true
-    await client.input(task, input())
+    await client.input(id, input())
     if (!isClosed) return
-    if (isRunning) await client.leave(task).catch(() => undefined)
+    if (isRunning) await client.leave(id).catch(() => undefined)
     left.abort()
   }
   const report = async (event: RunEvent): Promise<void> => {
@@ -102,11 +86,16 @@ export async function serveConnection(cli: Cli, user: string, name: string): Pro
     else errors = (errors + Buffer.from(event.chunk)).slice(-1000)
   }
   // Ctrl-C and a closed window are meant for ssh, which may go on in the background.
-  io.onInterrupt((signal) => signal === 'SIGTERM' && left.abort())
+  io.onInterrupt((signal) => {
+    if (signal !== 'SIGTERM') return
+    // paramiko ends every connection like this, and programs in the background must survive that.
+    terminated.abort()
+    void io.pause(isRunning ? LEAVE_TIMEOUT_MS : 0).then(() => left.abort())
+  })
   const request = {
     ...place,
     argv: ['sh', '-c', 'eval "$START_SSHD"'],
-    env: { START_SSHD: SERVER },
+    env: { START_SSHD: buildServerScript(task) },
     name: 'ssh',
     fallback: 'none' as const,
   }
@@ -129,10 +118,22 @@ export async function serveConnection(cli: Cli, user: string, name: string): Pro
   return result === undefined ? 0 : explain(cli, result, name, errors.trim())
 }
 
+async function* readUntil(
+  source: AsyncIterable<Uint8Array>,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array> {
+  try {
+    yield* source instanceof Readable ? addAbortSignal(signal, source) : source
+  } catch (thrown) {
+    if (!signal.aborted) throw thrown
+  }
+}
+
 async function explain(cli: Cli, task: TaskView, name: string, errors: string): Promise<number> {
   if (task.exitCode === EXIT_NO_SERVER) throw new CodedError('ssh.no_server', { name })
   if (task.exitCode === EXIT_OTHER_ACCOUNT)
     throw new CodedError('ssh.other_account', { name, account: `${errors.split(' ').at(-1)}` })
+  if (/^chown\(\/dev\/pts\//m.test(errors)) throw new CodedError('ssh.no_terminal', { name })
   const hint = findTaskFailureHint(task, undefined)
   const lines = [
     errors,

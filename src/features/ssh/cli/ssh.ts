@@ -1,33 +1,37 @@
 import { spawnSync } from 'node:child_process'
-import { userInfo } from 'node:os'
-import type { Command } from 'commander'
-import { CodedError, invalidInput, quoteForShell } from '../../../base/index.ts'
-import { addCommand, type Cli, findRelaunchCommand } from '../../../cli/index.ts'
+import { type Command, Option } from 'commander'
+import { CodedError, invalidInput } from '../../../base/index.ts'
+import { addCommand, type Cli } from '../../../cli/index.ts'
+import { configureSsh, isAccount, listOptions } from './config.ts'
 import { locateHost, serveConnection } from './connection.ts'
-import { ensureKey, HOST_SUFFIX, identityFileOf, knownHostsFileOf } from './keys.ts'
+import { HOST_SUFFIX } from './keys.ts'
 
 /** A word of ssh's options whose last letter takes the next word as its value. */
 const TAKES_NEXT = /^-[^BbcDEeFIiJLlmOoPpQRSWw-]*[BbcDEeFIiJLlmOoPpQRSWw]$/
-/** Another machine names its account, which goes into a configuration file. */
-const ACCOUNT = /^\w[\w.@-]*$/
+
+interface SshOptions {
+  readonly config?: boolean
+  readonly stdio?: boolean
+  readonly saveAccount?: boolean
+}
 
 export function addSsh(cli: Cli, program: Command): void {
-  addCommand<{ readonly config?: boolean; readonly stdio?: boolean }>(cli, program, 'ssh', {
+  addCommand<SshOptions>(cli, program, 'ssh', {
     group: 'access',
     summary: 'use OpenSSH with a machine or a running task, without keys',
     description:
-      'Takes the options of ssh, and a machine or the name of a running task as the host. With a task, the session has its folder, variables and GPUs. The machine must lend itself (`populi lend on`) and have `sshd` installed, which need not run. With the lines of --config in ~/.ssh/config, NAME.populi is a host for every tool.',
-    examples: [
-      'populi ssh attic',
-      "rsync -a -e 'populi ssh' photos attic:",
-      'populi ssh --config >> ~/.ssh/config',
-    ],
-    run: async ({ config, stdio }, words) => {
-      if (config) return await printConfig(cli)
+      'Takes the options of ssh, and a machine or the name of a running task as the host. With a task, the session has its folder, variables and GPUs. The machine must lend itself (`populi lend on`) and have `sshd` installed, which need not run. After --config, NAME.populi is a host for every tool.',
+    examples: ['populi ssh attic', "rsync -a -e 'populi ssh' photos attic:", 'populi ssh --config'],
+    run: async ({ config, stdio, saveAccount }, typed) => {
+      if (config) return await configureSsh(cli)
+      // paramiko leaves `%n` as it is, and the next word has the host again.
+      const words = stdio ? typed.filter((word) => !word.endsWith('@%n')) : typed
       const at = words.findIndex(
         (word, place) => !word.startsWith('-') && !TAKES_NEXT.test(words[place - 1] ?? ''),
       )
       const [, user, name] = /^(?:(.+)@)?(\w[\w.-]*?)(?:\.populi)?$/.exec(words[at] ?? '') ?? []
+      // The connection that follows reports any error.
+      if (saveAccount) return void (name && (await locateHost(cli, name).catch(() => undefined)))
       if (name === undefined)
         throw invalidInput(
           'host',
@@ -39,24 +43,14 @@ export function addSsh(cli: Cli, program: Command): void {
     },
   })
     .argument('[words...]', "ssh's options, the host, and a command")
-    .option('--config', 'print the lines for ~/.ssh/config')
+    .option(
+      '--config',
+      'add the hosts NAME.populi to ~/.ssh/config; into a pipe or another file, print the lines',
+    )
     .option('--stdio', 'be the ProxyCommand of ssh for USER@HOST')
+    .addOption(new Option('--save-account').hideHelp())
     .allowUnknownOption()
     .passThroughOptions()
-}
-
-async function listOptions({ dataDir }: Cli): Promise<readonly string[]> {
-  await ensureKey(dataDir, 'identity')
-  const literal = (text: string): string => text.replaceAll('%', '%%')
-  const populi = quoteForShell([...findRelaunchCommand().argv, '--data-dir', dataDir])
-  return [
-    `ProxyCommand ${literal(populi)} ssh --stdio '%r@%n'`,
-    `IdentityFile ${JSON.stringify(literal(identityFileOf(dataDir)))}`,
-    `UserKnownHostsFile ${JSON.stringify(knownHostsFileOf(literal(dataDir), '%h'))}`,
-    ...['IdentitiesOnly yes', 'StrictHostKeyChecking yes', 'UpdateHostKeys no', 'Port 22'],
-    // The mesh has its own encryption, so these are the fastest. OpenSSH 10.1 warns of this key exchange if the server chooses it.
-    ...['KexAlgorithms curve25519-sha256', 'Ciphers ^aes128-gcm@openssh.com'],
-  ]
 }
 
 async function runSsh(
@@ -68,10 +62,7 @@ async function runSsh(
 ): Promise<void> {
   const { account } = await locateHost(cli, name)
   // In ssh the first value of an option wins, so those of the user come first.
-  const own = [
-    ...(await listOptions(cli)),
-    ...(!user && account && ACCOUNT.test(account) ? [`User ${account}`] : []),
-  ]
+  const own = [...(await listOptions(cli)), ...(!user && isAccount(account) ? [`User ${account}`] : [])]
   const host = `${user ? `${user}@` : ''}${name}${HOST_SUFFIX}`
   const args = [
     ...before.filter((word) => word !== '--'),
@@ -82,27 +73,4 @@ async function runSsh(
   const ssh = spawnSync('sh', ['-c', 'command -v ssh'], { encoding: 'utf8', env: cli.io.env }).stdout.trim()
   if (ssh === '') throw new CodedError('ssh.no_client')
   cli.io.exec(ssh, args)
-}
-
-/** A task can be on any machine, so it gets the account that most of them have. */
-async function printConfig(cli: Cli): Promise<void> {
-  const machines = (await cli.client.nodes()).flatMap(({ nodeId, account = '', remoteExecute }) =>
-    ACCOUNT.test(account) ? { nodeId, account, remoteExecute } : [],
-  )
-  const [most] = [
-    ...Map.groupBy(
-      machines.filter(({ remoteExecute }) => remoteExecute),
-      ({ account }) => account,
-    ).values(),
-  ].sort((one, other) => other.length - one.length)
-  const blocks = [
-    ...machines.map(({ nodeId, account }) => [`Host ${nodeId}${HOST_SUFFIX}`, `User ${account}`]),
-    [
-      `Host *${HOST_SUFFIX}`,
-      `User ${most?.[0]?.account ?? userInfo().username}`,
-      ...(await listOptions(cli)),
-    ],
-  ]
-  const config = `\n${blocks.map((lines) => `${lines.join('\n  ')}\n`).join('')}`
-  await cli.answer({ config }, () => config)
 }
