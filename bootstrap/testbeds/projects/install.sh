@@ -12,6 +12,10 @@ if [ ! -x "$cache/dbt/bin/dbt" ]; then
   "$cache/torch/bin/python" -m venv "$cache/dbt"
   "$cache/dbt/bin/pip" install --quiet --disable-pip-version-check 'dbt-core==1.10.*' 'dbt-duckdb==1.10.*'
 fi
+if [ ! -x "$cache/fabric/bin/fab" ]; then
+  /usr/bin/python3 -m venv "$cache/fabric"
+  "$cache/fabric/bin/pip" install --quiet --disable-pip-version-check fabric==3.2.3 paramiko==5.1.0
+fi
 [ -x "$cache/launchers/bin/pixi" ] ||
   micromamba create --quiet --yes --prefix "$cache/launchers" --override-channels --channel conda-forge python=3.13 conda pixi poetry
 [ -x "$cache/rust/bin/cargo" ] ||
