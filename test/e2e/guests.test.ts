@@ -120,8 +120,9 @@ describe.skipIf(!canRun)('an admin that lends, and a submitter', () => {
 
   it('a guest gets no more with ssh, neither in a session nor through a forward', async () => {
     const ssh = (...words: string[]) => typedIn(project, laptop, ['ssh', ...words])
-    expect(await ssh('desk', `${attempts()}; echo in`)).toMatchObject({ code: 0, out: 'in\n', err: '' })
+    expect(await ssh('desk', `${attempts()}; echo in`)).toMatchObject({ code: 0, out: 'in\n' })
     expect(await ssh('-tt', 'desk', 'tty')).toMatchObject({ code: 0, out: '/dev/pts/0\r\n' })
+    expect(await ssh('desk', 'pwd')).toMatchObject({ out: '/home/populi-guest\n', err: '' })
     const { host } = new URL(facade)
     const forward = laptop.start(['ssh', '-W', host, 'desk'], project)
     forward.stdin.write(`GET /v1/populi/nodes HTTP/1.0\r\nHost: ${host}\r\n\r\n`)

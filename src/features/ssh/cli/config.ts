@@ -10,8 +10,8 @@ import { type Cli, findRelaunchCommand } from '../../../cli/index.ts'
 import { replaceFileSync } from '../../../os/index.ts'
 import { ensureKey, HOST_SUFFIX, identityFileOf, knownHostsFileOf } from './keys.ts'
 
-const BEGIN = '# Begin of the lines of populi ssh --config'
-const END = '# End of the lines of populi ssh --config'
+const BEGIN = '# BEGIN populi ssh --config'
+const END = '# END populi ssh --config'
 const MACHINE_MARK = '# machine'
 
 /** Another machine names its account, which goes into a configuration file. */

@@ -6,7 +6,7 @@ export const EXIT_NO_SERVER = 90
 export const EXIT_OTHER_ACCOUNT = 91
 
 /** The running task that is the host. */
-export interface TaskHost {
+interface TaskHost {
   /** Only letters, digits and `_.-`. */
   readonly name: string
   readonly execution: string
