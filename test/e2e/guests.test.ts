@@ -126,9 +126,10 @@ describe.skipIf(!canRun)('an admin that lends, and a submitter', () => {
     const { host } = new URL(facade)
     const forward = laptop.start(['ssh', '-W', host, 'desk'], project)
     forward.stdin.write(`GET /v1/populi/nodes HTTP/1.0\r\nHost: ${host}\r\n\r\n`)
-    const [answer] = await once(forward.stdout, 'data')
+    const [answer] = await Promise.race([once(forward.stdout, 'data'), once(forward.stderr, 'data')])
     forward.stdin.end()
-    expect(`${answer}`).toMatch(/^HTTP\/1.1 40[13] /)
+    // In a network of its own, the guest does not reach the port at all.
+    expect(`${answer}`).toMatch(/^HTTP\/1.1 40[13] |connect failed: Connection refused/)
   })
 
   it('a guest trains in its folder with its GPU, after its setup, and gets its results', async () => {
