@@ -6,7 +6,7 @@ import { fstatSync, mkdirSync, readFileSync, realpathSync, statSync } from 'node
 import { homedir, userInfo } from 'node:os'
 import { dirname, join } from 'node:path'
 import { CodedError, describeFileError, quoteForShell, tryOrUndefined } from '../../../base/index.ts'
-import { type Cli, findRelaunchCommand } from '../../../cli/index.ts'
+import { type Cli, canPromptUser, confirmWithUser, findRelaunchCommand } from '../../../cli/index.ts'
 import { replaceFileSync } from '../../../os/index.ts'
 import { ensureKey, HOST_SUFFIX, identityFileOf, knownHostsFileOf } from './keys.ts'
 
@@ -79,12 +79,17 @@ async function buildConfig(cli: Cli): Promise<string> {
   return blocks.map((lines) => `${lines.join('\n  ')}\n`).join('')
 }
 
-/** Prints the lines, unless they would go to a terminal or to `~/.ssh/config`: appended there, they would lose against earlier ones. */
+/** Prints the lines, and offers a person to save them. They are never appended to `~/.ssh/config`, where they would lose against earlier ones. */
 export async function configureSsh(cli: Cli): Promise<void> {
   const lines = await buildConfig(cli)
   const path = join(cli.io.env['HOME'] ?? homedir(), '.ssh', 'config')
-  if (cli.json || !(cli.io.stdout.isTerminal || isStandardOutput(path)))
-    return await cli.answer({ config: `\n${lines}` }, ({ config }) => config)
+  if (cli.json || !isStandardOutput(path)) {
+    await cli.answer({ config: `\n${lines}` }, ({ config }) => config)
+    if (!cli.io.stdout.isTerminal || !canPromptUser(cli)) return
+    const isWanted = await confirmWithUser(cli, '\n', `Put these lines at the top of ${path}?`, path)
+    cli.exitCode = 0
+    if (!isWanted) return
+  }
   const file = tryOrUndefined(() => realpathSync(path)) ?? path
   writeIfChanged(file, (text) => {
     // `Host *` lets the options that were at the top of the file apply to every host again.

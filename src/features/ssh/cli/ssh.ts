@@ -43,12 +43,11 @@ export function addSsh(cli: Cli, program: Command): void {
     },
   })
     .argument('[words...]', "ssh's options, the host, and a command")
-    .option(
-      '--config',
-      'add the hosts NAME.populi to ~/.ssh/config; into a pipe or another file, print the lines',
-    )
+    .option('--config', 'print the lines for ~/.ssh/config, and offer to save them there')
     .option('--stdio', 'be the ProxyCommand of ssh for USER@HOST')
-    .addOption(new Option('--save-account').hideHelp())
+    .addOption(
+      new Option('--save-account', 'look up the account of HOST for ssh, which calls this itself').hideHelp(),
+    )
     .allowUnknownOption()
     .passThroughOptions()
 }
