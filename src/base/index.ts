@@ -14,6 +14,7 @@ export {
   ZERO_RESOURCES,
 } from './amount.ts'
 export { assert, InvariantError, present, unreachable } from './assert.ts'
+export { backoffMs, withJitter } from './backoff.ts'
 export { type Clock, type ClockSource, SystemClock } from './clock.ts'
 export {
   bytesSchema,

@@ -3,7 +3,7 @@
  * that, the rest is streamed and fully consumed, as with `ssh`.
  */
 
-import { assert, LIMITS } from '../base/index.ts'
+import { assert, backoffMs, LIMITS } from '../base/index.ts'
 import type { PeekableInput } from '../os/index.ts'
 
 /** The longest interval between polls of an empty pipe. A blocking read in a thread would keep this process from exiting. */
@@ -69,10 +69,10 @@ export class PeekingStdinForwarder implements ForwardedStdin {
   }
 
   private async next(): Promise<Uint8Array> {
-    for (let afterMs = 1; ; afterMs = Math.min(2 * afterMs, POLL_MS_MAX)) {
+    for (let polls = 1; ; polls++) {
       const piece = this.parts.waiting.peek(LIMITS.inputPeekBytesMax)
       if (piece !== undefined) return piece
-      await this.parts.pause(afterMs)
+      await this.parts.pause(backoffMs(polls, 1, POLL_MS_MAX))
     }
   }
 }

@@ -16,7 +16,7 @@
 
 import { uptime } from 'node:os'
 import { setTimeout as pause } from 'node:timers/promises'
-import { type BootMs, bootMs, type Clock, LIMITS } from '../base/index.ts'
+import { type BootMs, backoffMs, bootMs, type Clock, LIMITS } from '../base/index.ts'
 import {
   commandLineOf,
   isAlive,
@@ -367,7 +367,7 @@ export class GuardedExecution {
     for (let round = 0; !this.killing; round++) {
       const poll = await this.search.scan()
       if (isOver(poll.found)) return this.killing ? undefined : poll
-      await pause(Math.min(2 ** round, POLL_MS))
+      await pause(backoffMs(round + 1, 1, POLL_MS))
     }
     return undefined
   }

@@ -30,7 +30,7 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises'
-import { assert, LIMITS } from '../base/index.ts'
+import { assert, backoffMs, LIMITS } from '../base/index.ts'
 import {
   isSignalForbidden,
   type ProcessIdentity,
@@ -212,7 +212,7 @@ export async function killMatchingProcesses(search: ProcessSearch, first?: Proce
     const { found, isTerminated } = (round === 0 ? first : undefined) ?? (await search.scan())
     if (isTerminated) return true
     search.kill(found, round)
-    await pause(Math.min(2 ** round, ROUND_MS))
+    await pause(backoffMs(round + 1, 1, ROUND_MS))
   }
   return false
 }

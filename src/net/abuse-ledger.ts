@@ -2,7 +2,7 @@
  * Temporarily bans peers that violate the framing rules too often. One malformed frame may come from a bug or a faulty link, and only
  * resets the stream. Several in a row close the connection.
  */
-import type { BootMs, PeerId } from '../base/index.ts'
+import { type BootMs, backoffMs, type PeerId } from '../base/index.ts'
 import type { NetSettings } from './settings.ts'
 
 interface Account {
@@ -36,7 +36,7 @@ export class PeerBanTracker {
     account.violations += 1
     if (account.violations < this.settings.violationsMax) return false
     const { barredMsMin, barredMsMax } = this.settings
-    account.barredUntilMs = now + Math.min(barredMsMax, barredMsMin * 2 ** Math.min(account.timesBarred, 30))
+    account.barredUntilMs = now + backoffMs(account.timesBarred + 1, barredMsMin, barredMsMax)
     account.timesBarred += 1
     account.violations = 0
     return true

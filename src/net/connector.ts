@@ -12,10 +12,18 @@
  * known soon. After some failures the Kad-DHT is asked for the peer's address. The dials go on meanwhile, because an
  * unanswered query takes seconds, in which a restarted peer would not be found.
  */
-import { type BootMs, type Clock, LIMITS, type Logger, type PeerId, type Random } from '../base/index.ts'
+import {
+  type BootMs,
+  backoffMs,
+  type Clock,
+  LIMITS,
+  type Logger,
+  type PeerId,
+  type Random,
+  withJitter,
+} from '../base/index.ts'
 import { parsePeerAddress } from './addresses.ts'
 import { isConnectionChooser } from './arbitration.ts'
-import { backoffMs } from './backoff.ts'
 import type { NetworkCounters } from './counters.ts'
 import { describeLibp2pError } from './failure.ts'
 import type { ClosedLinkInfo } from './link-table.ts'
@@ -222,7 +230,7 @@ export class PeerReconnector {
     if (target.failures === 0) return graceMs * (1 + random.float() / 2)
     const spreadMs = Math.max(settings.redialMsUsual, this.missing().length * PAUSE_MS_PER_MISSING_PEER)
     const maxMs = Math.min(spreadMs, settings.redialMsMax)
-    return graceMs + backoffMs(random, target.failures, settings.redialMsMin, maxMs)
+    return graceMs + withJitter(random, backoffMs(target.failures, settings.redialMsMin, maxMs))
   }
 
   /** The short delay before redialling a peer that closed the connection. Each side uses its own half of the range, to avoid simultaneous dials. */

@@ -8,7 +8,15 @@
  *
  * Unanswered dials are retried with exponential back-off, which is reset when the addresses at either end change.
  */
-import { type BootMs, bootMs, type Clock, type Logger, type PeerId, type Random } from '../base/index.ts'
+import {
+  type BootMs,
+  backoffMs,
+  bootMs,
+  type Clock,
+  type Logger,
+  type PeerId,
+  type Random,
+} from '../base/index.ts'
 import { parseTcpEndpoint } from './addresses.ts'
 import { describeLibp2pError } from './failure.ts'
 import type { Link } from './link.ts'
@@ -92,7 +100,7 @@ export class PathUpgrader {
     const now = init.clock.now()
     const { waitsUntil = now } = tries
     const { min, max } = link.isSilent || isLostConnectionRank(rank) ? URGENT_PAUSE_MS : PAUSE_MS
-    const pauseMs = Math.min(min * 2 ** tries.count, max)
+    const pauseMs = backoffMs(tries.count + 1, min, max)
     tries.count += 1
     tries.nextAt = bootMs(now + pauseMs * (1 + init.random.float() / 4))
     const { peer } = link

@@ -11,8 +11,15 @@
  */
 import type { Stream } from '@libp2p/interface'
 import type { Uint8ArrayList } from 'uint8arraylist'
-import { CodedError, countStreamedBytes, LIMITS, type Logger, type Random } from '../base/index.ts'
-import { backoffMs } from './backoff.ts'
+import {
+  backoffMs,
+  CodedError,
+  countStreamedBytes,
+  LIMITS,
+  type Logger,
+  type Random,
+  withJitter,
+} from '../base/index.ts'
 import type { NetworkCounters, TrafficCounts } from './counters.ts'
 import { describeLibp2pError } from './failure.ts'
 import { type CreditViolation, encodeFrames, SendCreditTracker } from './frame.ts'
@@ -217,7 +224,7 @@ export class OutboundStream implements ScheduledBulkWriter {
       this.init.onHopeless(reason)
       return
     }
-    const pauseMs = backoffMs(random, this.failures, settings.reopenMsMin, settings.reopenMsMax)
+    const pauseMs = withJitter(random, backoffMs(this.failures, settings.reopenMsMin, settings.reopenMsMax))
     this.timer = setTimeout(() => {
       this.init.counters.count('streamsReopened')
       void this.attach()

@@ -1,5 +1,5 @@
 /** Holds keep a task queued even if a node has capacity: `populi queue --hold`, unfinished dependencies, a retry backoff, or an array waiting for its members. */
-import { LIMITS, type Reason, type UnixMs, unixMs } from '../base/index.ts'
+import { backoffMs, LIMITS, type Reason, type UnixMs, unixMs } from '../base/index.ts'
 import { formatDuration } from '../base/values/index.ts'
 import type { Outcome } from './messages.ts'
 import type { SubmitterEvent } from './submitter-events.ts'
@@ -67,7 +67,7 @@ function describeAutomaticHold({ after = [], retries, restartPause, array }: Tas
 }
 
 const pauseMsBefore = (retry: number): number =>
-  Math.min(LIMITS.retryPauseMsMin * 2 ** (retry - 1), LIMITS.retryPauseMsMax)
+  backoffMs(retry, LIMITS.retryPauseMsMin, LIMITS.retryPauseMsMax)
 
 /** @returns the task's retry state with the next retry scheduled, or `undefined` when the outcome is final. */
 export function planNextRetry(

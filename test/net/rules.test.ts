@@ -4,7 +4,7 @@ import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { bootMs, Random } from '../../src/base/index.ts'
+import { backoffMs, bootMs, Random, withJitter } from '../../src/base/index.ts'
 import { PeerBanTracker } from '../../src/net/abuse-ledger.ts'
 import {
   dropStaleAddresses,
@@ -14,7 +14,6 @@ import {
   selectAnnouncedAddresses,
 } from '../../src/net/addresses.ts'
 import { isConnectionChooser, shouldReplaceConnection } from '../../src/net/arbitration.ts'
-import { backoffMs } from '../../src/net/backoff.ts'
 import { describeLibp2pError } from '../../src/net/failure.ts'
 import { peerIdOfSeed } from '../../src/net/index.ts'
 import { compareAddressRanks } from '../../src/net/nearness.ts'
@@ -186,7 +185,7 @@ test('back-off doubles up to its maximum, and takes a random value from the uppe
   await fc.assert(
     fc.property(fc.integer(), fc.integer({ min: 1, max: 5000 }), (randomSeed, failures) => {
       const full = Math.min(30_000, 100 * 2 ** Math.min(failures - 1, 30))
-      const pause = backoffMs(new Random(randomSeed), failures, 100, 30_000)
+      const pause = withJitter(new Random(randomSeed), backoffMs(failures, 100, 30_000))
       expect(pause).toBeGreaterThanOrEqual(full / 2)
       expect(pause).toBeLessThanOrEqual(full)
     }),

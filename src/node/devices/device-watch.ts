@@ -12,7 +12,15 @@
  * of the namespace.
  */
 
-import { type BootMs, type Clock, type GpuKind, LIMITS, type Logger, type NodeId } from '../../base/index.ts'
+import {
+  type BootMs,
+  backoffMs,
+  type Clock,
+  type GpuKind,
+  LIMITS,
+  type Logger,
+  type NodeId,
+} from '../../base/index.ts'
 import type { DriverSample, GpuPowerState, SampledGpu } from '../../gpu/index.ts'
 import type { ProcessIdentity } from '../../os/index.ts'
 import type { MetaStore } from '../../store/index.ts'
@@ -148,7 +156,8 @@ export class GpuDriverMonitor {
       Math.min(by ?? Number.POSITIVE_INFINITY, begin + LIMITS.gpuReleaseMsMax),
     )
     let seen: readonly GpuWithholdFinding[] | undefined
-    for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+    for (let probes = 1; ; probes++) {
+      const pauseMs = backoffMs(probes, FIRST_PAUSE_MS, PAUSE_MS_MAX)
       const sample = this.isSilent ? undefined : await this.probeUntil(end, true)
       if (this.stopped) return false
       if (sample === undefined || sample.state === 'silent') return this.unproven(seen, processes)

@@ -22,7 +22,7 @@ import {
   type ProxyUrlOrDirect as ProxyRoute,
 } from '../../net/proxy/index.ts'
 import { readUpTo } from '../transport/bytes.ts'
-import { parseRetryAfterDetails } from './back-off.ts'
+import { parseRetryAfterDetails } from './http-retries.ts'
 
 interface Route<Asked extends z.ZodType, Answer extends z.ZodType> {
   readonly method: string

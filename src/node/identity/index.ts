@@ -4,7 +4,6 @@
  * no database: `node/` stores what is replicated. The protocol and its reasons: docs/decisions/0005-enrolment.md.
  */
 export { decryptAesGcm, encryptAesGcm, ZERO_NONCE_GCM_PARAMS } from './aes-gcm.ts'
-export { createSystemBackOff, withBackOff } from './back-off.ts'
 export {
   type Credential,
   credentialExpiryOf,
@@ -17,6 +16,7 @@ export {
 export { createEnrolAnswer, type RosterPeer } from './enrol-answer.ts'
 export { type FacadeTarget, listFacadeTargets, postJoinRequest } from './enrol-client.ts'
 export { verifyEnrolRequest } from './enrol-request.ts'
+export { createSystemBackOff, withBackOff } from './http-retries.ts'
 export { type Identity, loadIdentity, refuseIfEnrolled } from './identity-file.ts'
 export { initScope, nodeIdOfHost, type PrepareStores } from './init-scope.ts'
 export {

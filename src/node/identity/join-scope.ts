@@ -7,10 +7,10 @@ import {
   nodeId,
   raceStaggered,
 } from '../../base/index.ts'
-import { type BackOffOptions, createSystemBackOff, retryAfterOf, withBackOff } from './back-off.ts'
 import { type VerifiedEnrolment, verifyEnrolAnswer } from './enrol-answer.ts'
 import { type FacadeTarget, listFacadeTargets, postEnrolRequest } from './enrol-client.ts'
 import { createEnrolRequest } from './enrol-request.ts'
+import { type BackOffOptions, createSystemBackOff, retryAfterOf, withBackOff } from './http-retries.ts'
 import { type Identity, refuseIfEnrolled, writeIdentityFile } from './identity-file.ts'
 import { chooseNodeId, type PrepareStores } from './init-scope.ts'
 import { parseInvite } from './invite.ts'

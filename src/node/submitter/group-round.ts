@@ -1,6 +1,6 @@
 /** Drives the rounds of a group (`task/task-group.ts`): creates a task for each rank, waits until all workers agree, starts the ranks, and ends them together. */
 
-import { LIMITS, present, toCodedError } from '../../base/index.ts'
+import { backoffMs, LIMITS, present, toCodedError } from '../../base/index.ts'
 import {
   findRankBlocker,
   type GroupMember,
@@ -42,7 +42,7 @@ class GroupRound {
   private readonly tasks: SubmissionTable
   private readonly group: Submission
   private readonly made = new Map<GroupMember, Submission>()
-  private pauseMs = PAUSE_MS_MIN
+  private pauses = 0
 
   constructor(context: SubmitterContext, tasks: SubmissionTable, group: Submission) {
     this.context = context
@@ -101,7 +101,7 @@ class GroupRound {
           next,
           this.tasks.submitWork(buildRankTask(this.context, this.record, ranks.indexOf(next))),
         )
-        this.pauseMs = PAUSE_MS_MIN
+        this.pauses = 0
       } else if (first?.state === 'agreed' && states.every((state) => state === 'agreed'))
         return void this.group.handle({ type: 'round-agreed', meeting: first.meeting })
       await this.pause()
@@ -168,9 +168,7 @@ class GroupRound {
   }
 
   private pause(): Promise<void> {
-    const { pauseMs } = this
-    this.pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)
-    return sleep(this.context.scheduler, pauseMs)
+    return sleep(this.context.scheduler, backoffMs(++this.pauses, PAUSE_MS_MIN, PAUSE_MS_MAX))
   }
 }
 

@@ -3,6 +3,7 @@
  * released. Requests run in the background, and their results reach the task as events.
  */
 import {
+  backoffMs,
   CodedError,
   type LeaseId,
   LIMITS,
@@ -174,7 +175,7 @@ export class TaskLease {
   }
 
   private pause(): Promise<void> {
-    const pauseMs = Math.min(RETRY_MS_MIN * 2 ** (this.tries - 1), RETRY_MS_MAX)
+    const pauseMs = backoffMs(this.tries, RETRY_MS_MIN, RETRY_MS_MAX)
     return new Promise((resolve) => {
       const cancel = this.init.context.scheduler.after(pauseMs, resolve)
       this.endPause = () => {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { CodedError, LIMITS, Random } from '../../../src/base/index.ts'
-import { parseRetryAfterDetails, retryAfterOf, withBackOff } from '../../../src/node/identity/back-off.ts'
+import { parseRetryAfterDetails, retryAfterOf, withBackOff } from '../../../src/node/identity/http-retries.ts'
 import { VirtualTime } from '../support/virtual-time.ts'
 
 const busy = (retryAfterMs: number): CodedError => new CodedError('authority.no_leader', { retryAfterMs })

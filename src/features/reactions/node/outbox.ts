@@ -1,7 +1,14 @@
 /** The queue of outgoing messages. Each channel delivers in order and retries independently, so a broken channel delays no other. */
 
 import { z } from 'zod'
-import { type AgeMeter, type Clock, type CodedError, LIMITS, toCodedError } from '../../../base/index.ts'
+import {
+  type AgeMeter,
+  backoffMs,
+  type Clock,
+  type CodedError,
+  LIMITS,
+  toCodedError,
+} from '../../../base/index.ts'
 import { formatDuration } from '../../../base/values/index.ts'
 import { absent } from '../../../node/control/index.ts'
 import type { Scheduler, StopTimer } from '../../../node/index.ts'
@@ -37,7 +44,7 @@ interface OutboxInit {
 }
 
 interface Lane {
-  pauseMs: number
+  failures: number
   stopPause?: StopTimer | undefined
   sending?: Promise<void> | undefined
   problem?: CodedError | undefined
@@ -99,7 +106,7 @@ export class Outbox {
   }
 
   private send(name: string): Promise<void> {
-    const lane = this.lanes.get(name) ?? { pauseMs: 0 }
+    const lane = this.lanes.get(name) ?? { failures: 0 }
     this.lanes.set(name, lane)
     lane.stopPause?.()
     lane.sending ??= Promise.resolve().then(() => this.drain(name, lane))
@@ -111,8 +118,8 @@ export class Outbox {
       const [next] = this.waitingFor(name)
       if (next === undefined) break
       if ((await this.attempt(next, lane)) || this.isStopped) continue
-      lane.pauseMs = Math.min(Math.max(2 * lane.pauseMs, PAUSE_MS_MIN), PAUSE_MS_MAX)
-      lane.stopPause = this.init.scheduler.after(lane.pauseMs, () => void this.send(name))
+      const pauseMs = backoffMs(++lane.failures, PAUSE_MS_MIN, PAUSE_MS_MAX)
+      lane.stopPause = this.init.scheduler.after(pauseMs, () => void this.send(name))
       break
     }
     lane.sending = undefined
@@ -133,7 +140,7 @@ export class Outbox {
     try {
       await deliver(channel, { ...message, text: message.text + age })
       lane.problem = undefined
-      lane.pauseMs = 0
+      lane.failures = 0
       return this.remove(notification, 'sent')
     } catch (thrown) {
       lane.problem = toCodedError(thrown)

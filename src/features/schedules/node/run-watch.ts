@@ -12,7 +12,14 @@ import {
   type Schedule,
   type UnfinishedScheduleRun,
 } from '../../../authority/index.ts'
-import { CodedError, LIMITS, neverRestarts, type PeerId, type TaskId } from '../../../base/index.ts'
+import {
+  backoffMs,
+  CodedError,
+  LIMITS,
+  neverRestarts,
+  type PeerId,
+  type TaskId,
+} from '../../../base/index.ts'
 import { RESTART_FORBIDDEN } from '../../../task/index.ts'
 import { derivePlaceholderId, startDeadlineOf, truncateRunReason } from './due-times.ts'
 import { type HostRunRequest, type HostRunResponse, START_OR_POLL_RUN } from './run-host.ts'
@@ -32,7 +39,7 @@ type Heard = HostRunResponse | { readonly type: 'silent'; readonly why: string }
 export class ScheduleRunMonitor {
   readonly number: number
   private readonly context: ScheduleContext
-  private readonly failures = new Map<PeerId, { taskId: TaskId; pauseMs: number; at: number }>()
+  private readonly failures = new Map<PeerId, { taskId: TaskId; count: number; at: number }>()
   private silentSince: number | undefined
 
   constructor(context: ScheduleContext, number: number) {
@@ -97,10 +104,10 @@ export class ScheduleRunMonitor {
     const now = this.context.scheduler.now()
     const { peer, taskId } = place
     const before = this.failures.get(peer)
-    const pauseMs = before === undefined ? BACKOFF_MS_MIN : Math.min(2 * before.pauseMs, BACKOFF_MS_MAX)
-    if (before?.taskId !== taskId) this.failures.set(peer, { taskId, pauseMs, at: now })
+    if (before?.taskId !== taskId)
+      this.failures.set(peer, { taskId, count: (before?.count ?? 0) + 1, at: now })
     const resting = [...this.failures].flatMap(([one, failure]) =>
-      now < failure.at + failure.pauseMs ? [one] : [],
+      now < failure.at + backoffMs(failure.count, BACKOFF_MS_MIN, BACKOFF_MS_MAX) ? [one] : [],
     )
     return this.silentSince === undefined ? resting : [peer, ...resting]
   }

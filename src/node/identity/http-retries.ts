@@ -4,7 +4,7 @@
  */
 import { randomBytes } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
-import { CodedError, type ErrorDetails, LIMITS, Random } from '../../base/index.ts'
+import { backoffMs, CodedError, type ErrorDetails, LIMITS, Random } from '../../base/index.ts'
 import { type Scheduler, SystemScheduler } from '../transport/ports.ts'
 
 /** Each delay gets up to 25 % of jitter, so that clients that were refused together do not retry together. */
@@ -47,16 +47,13 @@ export async function withBackOff<Result>(
   signal: AbortSignal | undefined,
 ): Promise<Result> {
   let waitedMs = 0
-  for (
-    let doubledMs: number = LIMITS.httpPauseMsMin;
-    ;
-    doubledMs = Math.min(2 * doubledMs, LIMITS.httpPauseMsMax)
-  ) {
+  for (let failures = 1; ; failures++) {
     try {
       return await attempt()
     } catch (thrown) {
       const askedMs = retryAfterOf(thrown)
       if (askedMs === undefined || signal?.aborted === true) throw thrown
+      const doubledMs = backoffMs(failures, LIMITS.httpPauseMsMin, LIMITS.httpPauseMsMax)
       const pauseMs = (askedMs || doubledMs) * (1 + random.float() * JITTER_PART)
       if (waitedMs + pauseMs > LIMITS.httpWaitMsMax) throw thrown
       if (waitedMs === 0) onWait?.(thrown as CodedError)
