@@ -9,6 +9,7 @@
 import { CodedError, type Logger, toCodedError } from '../base/index.ts'
 import { isLoopback, isWildcardAddress } from '../base/values/index.ts'
 import { type OwnInterface, ownInterfaces } from '../net/interfaces/index.ts'
+import { SerialQueue } from '../os/index.ts'
 import type { NodeConfig } from './config/index.ts'
 import type { Scheduler, StopTimer } from './transport/ports.ts'
 
@@ -56,7 +57,7 @@ export class ListenerManager {
   private readonly failures = new Map<string, CodedError>()
   private readonly watchers: ((hosts: readonly string[]) => void)[] = []
   private stopPolling: StopTimer = () => undefined
-  private polling: Promise<void> = Promise.resolve()
+  private readonly polls = new SerialQueue()
 
   constructor(init: ListeningInit) {
     this.init = init
@@ -90,13 +91,12 @@ export class ListenerManager {
   }
 
   pollNow(): Promise<void> {
-    this.polling = this.polling.then(() => this.poll())
-    return this.polling
+    return this.polls.run(() => this.poll())
   }
 
   async stop(): Promise<void> {
     this.stopPolling()
-    await this.polling
+    await this.polls.settled
   }
 
   /** Warnings about addresses on which the node fails to listen, and about switches that block other machines. */

@@ -1,17 +1,29 @@
-/** Runs asynchronous work one piece at a time for each key, in the order of the calls. */
+/** Runs asynchronous work one piece at a time, in the order of the calls. A failure reaches only the caller of that piece. */
+export class SerialQueue {
+  /** Resolves when all work that is queued now has ended. Never rejects. */
+  settled: Promise<unknown> = Promise.resolve()
+
+  run<Result>(work: () => Result | Promise<Result>): Promise<Result> {
+    const done = this.settled.then(work)
+    this.settled = done.catch(() => undefined)
+    return done
+  }
+}
+
+/** One `SerialQueue` for each key that has work. */
 export class KeyedSerialQueue {
-  private readonly last = new Map<string, Promise<unknown>>()
+  private readonly queues = new Map<string, SerialQueue>()
 
   isBusy(key: string): boolean {
-    return this.last.has(key)
+    return this.queues.has(key)
   }
 
   run<Result>(key: string, work: () => Promise<Result>): Promise<Result> {
-    const done = (this.last.get(key) ?? Promise.resolve()).then(work)
-    const last: Promise<unknown> = done
-      .catch(() => undefined)
-      .then(() => this.last.get(key) === last && this.last.delete(key))
-    this.last.set(key, last)
+    const queue = this.queues.get(key) ?? new SerialQueue()
+    this.queues.set(key, queue)
+    const done = queue.run(work)
+    const { settled } = queue
+    void settled.then(() => queue.settled === settled && this.queues.delete(key))
     return done
   }
 }

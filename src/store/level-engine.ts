@@ -8,7 +8,7 @@
 import { join } from 'node:path'
 import { Level } from 'level'
 import { CodedError, LIMITS } from '../base/index.ts'
-import { isMacos, syncPath } from '../os/index.ts'
+import { isMacos, SerialQueue, syncPath } from '../os/index.ts'
 import type { DiskBudget } from './disk-budget.ts'
 import type { Operation, StorageEngine, StoreRecordVisitor } from './engine.ts'
 import { readErrorMessage, writeFailedError } from './file-errors.ts'
@@ -61,7 +61,7 @@ class LevelEngine implements StorageEngine {
   private readonly space: DiskBudget
   private database: Level<Uint8Array, Uint8Array>
   /** Serializes writes. If a full disk truncated one record, LevelDB would also lose a record written after it. */
-  private turn: Promise<void> = Promise.resolve()
+  private readonly writes = new SerialQueue()
   /** A write has failed, so LevelDB has to be opened again before it can write. */
   private isTorn = false
   private failure: CodedError | undefined
@@ -109,7 +109,7 @@ class LevelEngine implements StorageEngine {
   }
 
   async close(): Promise<void> {
-    await this.turn
+    await this.writes.settled
     try {
       await this.database.close()
     } finally {
@@ -118,7 +118,7 @@ class LevelEngine implements StorageEngine {
   }
 
   private inTurn(change: (database: Level<Uint8Array, Uint8Array>) => Promise<void>): Promise<void> {
-    const done = this.turn.then(async () => {
+    return this.writes.run(async () => {
       if (this.failure !== undefined) throw this.failure
       await this.space.keep()
       try {
@@ -128,8 +128,6 @@ class LevelEngine implements StorageEngine {
         throw this.failure
       }
     })
-    this.turn = done.catch(() => undefined)
-    return done
   }
 
   private async try(change: (database: Level<Uint8Array, Uint8Array>) => Promise<void>): Promise<void> {

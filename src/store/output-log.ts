@@ -11,7 +11,9 @@
  * After a failed write the file is truncated to its last valid frame, if the disk still allows that. A failing or full
  * disk therefore loses only the output that it did not accept, and the log continues in a new segment.
  */
+
 import { CodedError, LIMITS, present } from '../base/index.ts'
+import { SerialQueue } from '../os/index.ts'
 import type { OutputLog, OutputPiece } from '../task/index.ts'
 import type { OutputFiles } from './output-files.ts'
 import { encodeFrames, type StreamChunk } from './output-frames.ts'
@@ -62,7 +64,7 @@ export class SegmentedLog implements OutputLog {
   private isFailing = false
   private isRemoved = false
   /** A promise chain used as a mutex. It serialises writes and the operations that must not overlap a write. */
-  private turn: Promise<void> = Promise.resolve()
+  private readonly queue = new SerialQueue()
   private opened: Promise<void> | undefined
 
   constructor(init: SegmentedLogInit) {
@@ -173,7 +175,7 @@ export class SegmentedLog implements OutputLog {
   /** Resolves when no write is under way or waiting. */
   async settled(): Promise<void> {
     while (this.draining !== undefined) await this.draining
-    await this.turn
+    await this.queue.settled
   }
 
   private enqueue(next: Next): Promise<boolean> {
@@ -287,12 +289,7 @@ export class SegmentedLog implements OutputLog {
   }
 
   private exclusively<Value>(work: () => Promise<Value>): Promise<Value> {
-    const done = this.turn.then(work)
-    this.turn = done.then(
-      () => undefined,
-      () => undefined,
-    )
-    return done
+    return this.queue.run(work)
   }
 
   private async findEnd(): Promise<void> {

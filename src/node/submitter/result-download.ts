@@ -3,6 +3,7 @@
  * worker is unreachable, it is retried periodically, and at once when a user waits for the task. Files of earlier attempts are downloaded
  * only on request.
  */
+
 import {
   CodedError,
   hasExitedItself,
@@ -12,6 +13,7 @@ import {
   serverKeyOf,
   toCodedError,
 } from '../../base/index.ts'
+import { SerialQueue } from '../../os/index.ts'
 import {
   buildDownloadState,
   type DownloadState,
@@ -59,8 +61,8 @@ export class ResultDownload {
   private readonly init: ResultDownloadInit
   private trying: Promise<void> | undefined
   private placingCheckpoints: Promise<DownloadState | undefined> | undefined
-  /** The tail of the download queue. Downloads run one at a time because they write to the same folder. */
-  private earlierTry: Promise<unknown> = Promise.resolve()
+  /** Downloads run one at a time because they write to the same folder. */
+  private readonly downloads = new SerialQueue()
 
   constructor(init: ResultDownloadInit) {
     this.init = init
@@ -260,9 +262,7 @@ export class ResultDownload {
   }
 
   private enqueue<Result>(bring: () => Promise<Result>): Promise<Result> {
-    const done = this.earlierTry.then(bring)
-    this.earlierTry = done.catch(() => undefined)
-    return done
+    return this.downloads.run(bring)
   }
 
   /** Releases the worker's result files. Call only once the download state is on disk, or this node would request them again after a crash. */

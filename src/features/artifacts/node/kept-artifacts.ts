@@ -3,7 +3,7 @@
 import { appendFile, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CodedError, describeFileError, LIMITS, type TaskId, unixMs } from '../../../base/index.ts'
-import { makeFolder, syncPath } from '../../../os/index.ts'
+import { makeFolder, SerialQueue, syncPath } from '../../../os/index.ts'
 import type { ArtifactsView, ArtifactView } from '../spec.ts'
 import type { ArtifactPiece } from './piece.ts'
 
@@ -28,7 +28,7 @@ export class ArtifactStore {
   private readonly knownTasks: () => ReadonlySet<string>
   /** The artifacts by task id, least recently written first. Loaded from disk on first use. */
   private tasks: Map<string, TaskArtifacts> | undefined
-  private lastWork: Promise<unknown> = Promise.resolve()
+  private readonly queue = new SerialQueue()
 
   constructor(folder: string, knownTasks: () => ReadonlySet<string>) {
     this.folder = folder
@@ -77,11 +77,10 @@ export class ArtifactStore {
   }
 
   private inTurn<Result>(work: (tasks: Map<string, TaskArtifacts>) => Promise<Result>): Promise<Result> {
-    const done = this.lastWork.then(async () => {
+    const done = this.queue.run(async () => {
       this.tasks ??= await load(this.folder)
       return work(this.tasks)
     })
-    this.lastWork = done.catch(() => undefined)
     return done.catch((cause: unknown) => {
       if (cause instanceof CodedError) throw cause
       throw new CodedError(

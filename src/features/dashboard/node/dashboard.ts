@@ -19,7 +19,7 @@ import {
   type StopTimer,
 } from '../../../node/index.ts'
 import type { RoleGuard } from '../../../node/roles/index.ts'
-import { findClientUid } from '../../../os/index.ts'
+import { findClientUid, SerialQueue } from '../../../os/index.ts'
 import type { DashboardApiRequest, DashboardHttpServer } from '../http/index.ts'
 import type { BrowserSessionView, BrowsersRequest, SignInLinkRequest, SignInLinkView } from '../spec.ts'
 import { BrowserSessions, describeUserAgent } from './browsers.ts'
@@ -52,7 +52,7 @@ export class Dashboard {
   private open: { readonly server: DashboardHttpServer; readonly port: number } | undefined
   private overlays: { readonly wanted: string; readonly listening: ListenerManager } | undefined
   private stopWaiting: StopTimer = () => undefined
-  private lastChange: Promise<unknown> = Promise.resolve()
+  private readonly changes = new SerialQueue()
 
   constructor(init: DashboardInit) {
     this.init = init
@@ -206,9 +206,7 @@ export class Dashboard {
 
   /** Serializes changes to the listeners. */
   private inTurn<Result>(change: () => Promise<Result>): Promise<Result> {
-    const done = this.lastChange.then(change)
-    this.lastChange = done.catch(() => undefined)
-    return done
+    return this.changes.run(change)
   }
 
   private readonly warn = (err: unknown): void => this.init.logger.warn({ err }, 'the page cannot be served')

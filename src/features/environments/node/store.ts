@@ -26,7 +26,7 @@ import { promisify } from 'node:util'
 import { z } from 'zod'
 import { LIMITS, tryOrUndefined } from '../../../base/index.ts'
 import { type Scheduler, untilAborted } from '../../../node/index.ts'
-import { bootId, deleteTree, makeFolderSync, replaceFileSync } from '../../../os/index.ts'
+import { bootId, deleteTree, makeFolderSync, replaceFileSync, SerialQueue } from '../../../os/index.ts'
 import type { TaskCache } from '../../files/index.ts'
 
 const recordSchema = z.object({
@@ -84,7 +84,7 @@ export class EnvironmentStore implements TaskCache {
   private readonly users = new Set<Pick<EntryUser, 'held'>>()
   private readonly builds = new Map<string, Build>()
   private readonly failures = new Map<string, { readonly error: unknown; readonly untilMs: number }>()
-  private emptying: Promise<unknown> = Promise.resolve()
+  private readonly deletions = new SerialQueue()
 
   constructor(root: string, scheduler: Pick<Scheduler, 'now'>) {
     this.root = root
@@ -201,10 +201,9 @@ export class EnvironmentStore implements TaskCache {
       return trash
     })
     if (moved === undefined) return existsSync(folder) ? deleteTree(folder) : Promise.resolve()
-    this.emptying = this.emptying.then(() =>
+    return this.deletions.run(() =>
       Promise.all(listNames(trash).map((name) => deleteTree(join(trash, name)))),
     )
-    return this.emptying
   }
 
   private begin(request: EntryRequest, variant: string): Build {

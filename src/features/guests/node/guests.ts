@@ -26,6 +26,7 @@ import {
   listLoopbackListeners,
   listProcesses,
   readPidInContainer,
+  SerialQueue,
 } from '../../../os/index.ts'
 import { commandOf, isGroupRankWork, type OfferRecord } from '../../../task/index.ts'
 import { GuestCallerDetector } from './callers.ts'
@@ -56,7 +57,7 @@ export class GuestSandboxManager {
   private readonly sandbox: Sandbox
   private trusted: readonly PeerId[]
   private trying: Promise<void> | undefined
-  private saving: Promise<unknown> = Promise.resolve()
+  private readonly saves = new SerialQueue()
 
   constructor(host: Host, trusted: readonly PeerId[], shares: readonly GuestShare[]) {
     this.shares = shares
@@ -137,9 +138,7 @@ export class GuestSandboxManager {
     const { peer, nodeId } = registry.find(name)
     const role = registry.roleOf(peer) ?? 'none'
     if (role !== 'submitter') throw new CodedError('guest.not_submitter', { node: nodeId, role })
-    const saved = this.saving.then(() => save(peer))
-    this.saving = saved.catch(() => undefined)
-    await saved
+    await this.saves.run(() => save(peer))
   }
 
   /** Tests the sandbox and updates `blockers`. Never rejects. */

@@ -2,12 +2,13 @@
 
 import type { PeerId } from '../../../base/index.ts'
 import { type Host, loadTrustedWorkers, saveTrustedWorkers } from '../../../node/index.ts'
+import { SerialQueue } from '../../../os/index.ts'
 import type { GuestsView } from '../spec.ts'
 
 export class WorkerTrust {
   trusted: readonly PeerId[]
   private readonly host: Host
-  private saving: Promise<void> = Promise.resolve()
+  private readonly saves = new SerialQueue()
 
   constructor(host: Host) {
     this.host = host
@@ -26,13 +27,11 @@ export class WorkerTrust {
   /** @throws CodedError `store.write_failed` */
   async set(peer: PeerId, isTrusted: boolean): Promise<void> {
     const { registry, stores } = this.host
-    const saved = this.saving.then(async () => {
+    await this.saves.run(async () => {
       const others = this.trusted.filter((other) => other !== peer && registry.isAdmitted(other))
       const trusted = isTrusted ? [...others, peer] : others
       await saveTrustedWorkers(stores.meta, trusted)
       this.trusted = trusted
     })
-    this.saving = saved.catch(() => undefined)
-    await saved
   }
 }

@@ -8,6 +8,7 @@ import { CodedError, LIMITS, type PeerId, type TaskId, toCodedError } from '../.
 import type { FileTransferProgress, RunRequest, TaskView } from '../../../node/control/index.ts'
 import type { TaskSecretStore } from '../../../node/index.ts'
 import { READ_CLOCK, type StopTimer, type Submission, sleep, workspaceIdOf } from '../../../node/index.ts'
+import { SerialQueue } from '../../../os/index.ts'
 import { redactSecretSources } from '../../../task/index.ts'
 import {
   type HandOverRecord,
@@ -77,7 +78,7 @@ export class KeeperHandOverSender {
   private readonly entries: PerTaskStore<HandOverRecord>
   /** For each keeper, at most one sync round runs and at most one is queued. */
   private readonly rounds = new Map<PeerId, { last: Promise<void>; isWaiting: boolean; atMs: number }>()
-  private lastChange: Promise<unknown> = Promise.resolve()
+  private readonly changes = new SerialQueue()
   /** A cursor per keeper: it has reported all of this machine's tasks that were created up to this time. */
   private readonly listedUntil = new Map<PeerId, number>()
   /** For each keeper, the tasks whose last report is still true, as of its answer with `cursor`. */
@@ -151,7 +152,7 @@ export class KeeperHandOverSender {
     id: TaskId,
     changed: (entry: HandOverRecord) => HandOverRecord,
   ): Promise<HandOverRecord | undefined> {
-    const done = this.lastChange.then(async () => {
+    return this.changes.run(async () => {
       const before = this.entries.get(id)
       const after = before && changed(before)
       if (after !== undefined && JSON.stringify(after) !== JSON.stringify(before))
@@ -159,8 +160,6 @@ export class KeeperHandOverSender {
       if (before?.offer && after?.offer === undefined && !this.init.own(id)) this.init.secrets?.release(id)
       return after
     })
-    this.lastChange = done.catch(() => undefined)
-    return done
   }
 
   /** Resolves when the keeper has answered the offer, or when `isOver` returns true. */
@@ -409,7 +408,7 @@ export class KeeperHandOverSender {
 
   /** Removes the hand-over record of a task that is in this machine's own journal. */
   private async stayed(taskId: TaskId): Promise<void> {
-    await this.lastChange
+    await this.changes.settled
     const [entry, submission] = [this.entries.get(taskId), this.init.own(taskId)]
     if (entry?.state === 'withdrawn') submission?.cancel()
     await submission?.written()

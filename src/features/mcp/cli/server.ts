@@ -11,6 +11,7 @@ import { StdioServerTransport, serveStdio } from '@modelcontextprotocol/server/s
 import { CodedError, checkLimit, LIMITS, quoteForShell, toCodedError } from '../../../base/index.ts'
 import { type Cli, type CliDeps, type DataDirOptions, resolveDataDirOptions } from '../../../cli/index.ts'
 import { sanitizeAgentName } from '../../../node/control/index.ts'
+import { SerialQueue } from '../../../os/index.ts'
 import { buildToolJsonSchema } from '../core/arguments.ts'
 import { truncateAgentText } from '../core/results.ts'
 import type { AgentRights } from '../core/rights.ts'
@@ -94,7 +95,7 @@ class ToolCalls {
   private readonly rights: AgentRights
   /** The tool calls in flight. Each stays until the node has answered, even if the call has timed out. */
   private readonly running = new Set<Promise<unknown>>()
-  private turn: Promise<unknown> = Promise.resolve()
+  private readonly turns = new SerialQueue()
 
   constructor(cli: Cli, mesh: DataDirOptions, rights: AgentRights) {
     this.cli = cli
@@ -131,9 +132,7 @@ class ToolCalls {
   }
 
   private readonly inTurn: AgentCall['inTurn'] = (work) => {
-    const result = this.turn.then(work)
-    this.turn = result.catch(() => undefined)
-    return result
+    return this.turns.run(work)
   }
 }
 

@@ -12,6 +12,7 @@ import {
   listProcessAncestry,
   processHasSocket,
   resolvePathInProcess,
+  SerialQueue,
 } from '../../../os/index.ts'
 import {
   fetchServerInventory,
@@ -54,7 +55,7 @@ export class DiscoveredModelServer extends LocalModelServer {
   /** Fingerprints of the weights, keyed by `sourceOf`. */
   private weights = new Map<string, string | undefined>()
   private polling: Promise<void> | undefined
-  private hashing: Promise<void> = Promise.resolve()
+  private readonly hashes = new SerialQueue()
   private stopPoll: StopTimer | undefined
   private isClosed = false
 
@@ -122,7 +123,7 @@ export class DiscoveredModelServer extends LocalModelServer {
   /** Polls the server, and fingerprints the weights of new models. Never rejects. */
   async scan(): Promise<void> {
     await this.poll()
-    await this.hashing
+    await this.hashes.settled
   }
 
   close(): void {
@@ -152,7 +153,7 @@ export class DiscoveredModelServer extends LocalModelServer {
       if (this.isClosed) return
       if (this.problem?.is === 'loading')
         this.stopPoll = this.context.scheduler.after(LOADING_POLL_MS, () => void this.poll())
-      this.hashing = this.hashing.then(() => this.hashWeights())
+      void this.hashes.run(() => this.hashWeights())
       this.onChange()
     })
     return this.polling

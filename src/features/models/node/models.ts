@@ -7,6 +7,7 @@ import {
 } from '../../../node/config/index.ts'
 import { CORE_CALLS } from '../../../node/control/index.ts'
 import { findAdminOrderAccessError, type StopTimer } from '../../../node/index.ts'
+import { SerialQueue } from '../../../os/index.ts'
 import type { PullHandler } from '../http/pull.ts'
 import { MODELS_SETTINGS, type ModelsConfig } from '../settings.ts'
 import type { ModelsRequest, ModelsView } from '../spec.ts'
@@ -38,7 +39,7 @@ export class Models {
    */
   private versionAtRest: number | undefined
   /** The promise chain that serialises changes of the settings. */
-  private changing: Promise<unknown> = Promise.resolve()
+  private readonly changes = new SerialQueue()
 
   constructor(context: ModelsContext, init: ModelsInit) {
     this.context = context
@@ -99,7 +100,7 @@ export class Models {
   }
 
   async stop(): Promise<void> {
-    await this.changing
+    await this.changes.settled
     this.versionAtRest = this.version
     this.stopRetry?.()
     const { running } = this
@@ -119,17 +120,17 @@ export class Models {
   }
 
   private inTurn(change: () => Promise<void>): Promise<void> {
-    const changed = this.changing.then(change).finally(() => {
-      this.stopRetry?.()
-      // Retry the addresses that could not be bound: a Docker bridge or VPN address may appear later.
-      if (this.running !== undefined && this.running.failures.length > 0)
-        this.stopRetry = this.context.scheduler.after(
-          LISTEN_RETRY_MS,
-          () => void this.inTurn(async () => this.running?.listen()),
-        )
-    })
-    this.changing = changed.catch(() => undefined)
-    return changed
+    return this.changes.run(() =>
+      change().finally(() => {
+        this.stopRetry?.()
+        // Retry the addresses that could not be bound: a Docker bridge or VPN address may appear later.
+        if (this.running !== undefined && this.running.failures.length > 0)
+          this.stopRetry = this.context.scheduler.after(
+            LISTEN_RETRY_MS,
+            () => void this.inTurn(async () => this.running?.listen()),
+          )
+      }),
+    )
   }
 
   private get shared(): ModelProxyRuntime | undefined {

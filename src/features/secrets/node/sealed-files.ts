@@ -11,7 +11,7 @@ import { type FileHandle, open, readdir, readFile, rename, rm } from 'node:fs/pr
 import { join } from 'node:path'
 import { CodedError, describeFileError } from '../../../base/index.ts'
 import { createPrivateFile, ensurePrivateFolder } from '../../../node/identity/index.ts'
-import { syncPath } from '../../../os/index.ts'
+import { SerialQueue, syncPath } from '../../../os/index.ts'
 
 const CIPHER = 'aes-256-gcm'
 const SALT_BYTES = 32
@@ -25,7 +25,7 @@ const isAbsent = (cause: unknown): boolean => (cause as NodeJS.ErrnoException).c
 export class EncryptedFileStore {
   private readonly folder: string
   private readonly machineKey: Uint8Array
-  private last: Promise<unknown> = Promise.resolve()
+  private readonly changes = new SerialQueue()
 
   constructor(folder: string, machineKey: Uint8Array) {
     this.folder = folder
@@ -84,13 +84,13 @@ export class EncryptedFileStore {
 
   /** Resolves when all queued writes and deletions have finished. */
   async settled(): Promise<void> {
-    await this.last
+    await this.changes.settled
   }
 
   /** Serializes changes. The old file's salt is overwritten only after the file is unlinked, so that a crash leaves no damaged file. */
   private change(name: string, unlink: (path: string) => Promise<void>): Promise<void> {
     const path = join(this.folder, name)
-    const done = this.last.then(async () => {
+    return this.changes.run(async () => {
       let old: FileHandle | undefined
       try {
         old = await open(path, 'r+').catch(() => undefined)
@@ -105,8 +105,6 @@ export class EncryptedFileStore {
         await old?.close()
       }
     })
-    this.last = done.catch(() => undefined)
-    return done
   }
 
   private keyOf(name: string, salt: Uint8Array): Buffer {
