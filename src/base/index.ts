@@ -118,13 +118,12 @@ export {
 } from './resources.ts'
 export { ROLES, type Role } from './roles.ts'
 export { isNodeSecretVariable } from './secret-variables.ts'
-export { isServer, SERVER_KEY_PATTERN, serverKeyOf } from './server.ts'
+export { isEndless, isServer, keepsCopy, SERVER_KEY_PATTERN, serverKeyOf } from './server.ts'
 export { raceStaggered } from './side-by-side.ts'
 export { formatMemory, formatSize, SIZE_UNITS } from './size-text.ts'
 export {
   CAUSED_BY_VARIABLE,
   isListed,
-  isTaskKind,
   kindOfView,
   SELF_TEST_ENV,
   TASK_KINDS,

@@ -1,16 +1,21 @@
 /**
- * A server is a task with `--restart always` (ADR 0122). It differs from other tasks in three ways:
- *
- *   - It does not end by itself. Its command starts again after a pause, and nothing queues behind it.
- *   - Its starts share one copy of its folder and one set of volumes.
- *   - With a key, that data outlives the task. The next server with the same key takes its place, and finds the data.
- *
- * Guests and nodes before version 0.5 give it no key. Its data then counts as its results, and its volumes end with it.
+ * A server is a task with `--restart always` (ADR 0122). With a key, its data outlives the task: the next server with the same key takes
+ * its place, and finds the data. Guests and nodes before version 0.5 give it no key. Its data then counts as its results, and its volumes
+ * end with it.
  */
+
 import type { Resources } from './resources.ts'
+import { TASK_KINDS, type TaskTraits } from './task-kinds.ts'
 
 export const isServer = (resources: Resources | undefined): boolean =>
   resources?.extra?.['restart'] === 'always'
+
+/** The traits that all kinds but servers share, for code that has only the resources of a task. */
+const traitsOf = (resources: Resources | undefined): Pick<TaskTraits, 'isEndless' | 'keepsCopy'> =>
+  TASK_KINDS[isServer(resources) ? 'server' : 'job']
+
+export const isEndless = (resources: Resources | undefined): boolean => traitsOf(resources).isEndless
+export const keepsCopy = (resources: Resources | undefined): boolean => traitsOf(resources).keepsCopy
 
 export const SERVER_KEY_PATTERN = /^[0-9a-f]{32}$/
 

@@ -13,6 +13,10 @@ export interface TaskTraits {
   readonly notifies: boolean
   /** What happens to its files after a cancel. After any other end they are downloaded. */
   readonly filesAfterCancel: 'kept' | 'downloaded'
+  /** Its command starts again whenever it ends, so nothing waits for its end. */
+  readonly isEndless: boolean
+  /** Its starts share one copy of its folder and one set of volumes, which hold its data. */
+  readonly keepsCopy: boolean
 }
 
 const JOB: TaskTraits = {
@@ -22,6 +26,8 @@ const JOB: TaskTraits = {
   isInRecap: true,
   notifies: true,
   filesAfterCancel: 'kept',
+  isEndless: false,
+  keepsCopy: false,
 }
 const DERIVED: TaskTraits = { ...JOB, isLast: false, isInAll: false }
 const UNSEEN: TaskTraits = { ...DERIVED, listed: 'on request', isInRecap: false, notifies: false }
@@ -32,7 +38,7 @@ export const TASK_KINDS = {
   /** A command with a terminal. */
   shell: { ...JOB, isInAll: false, isInRecap: false, filesAfterCancel: 'downloaded' },
   /** A command with `--restart always`. */
-  server: { ...JOB, isInAll: false, filesAfterCancel: 'downloaded' },
+  server: { ...JOB, isInAll: false, filesAfterCancel: 'downloaded', isEndless: true, keepsCopy: true },
   /** The `sshd` of one connection. */
   connection: UNSEEN,
   /** A command of `populi exec`, which ends with the task around it. */
@@ -49,7 +55,7 @@ export const TASK_KINDS = {
 
 export type TaskKind = keyof typeof TASK_KINDS
 
-export const isTaskKind = (word: unknown): word is TaskKind =>
+const isTaskKind = (word: unknown): word is TaskKind =>
   typeof word === 'string' && Object.hasOwn(TASK_KINDS, word)
 
 /** Set for a command that a rule has started. It lists the rules that led to the command, separated by spaces. */

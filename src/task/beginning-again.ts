@@ -3,7 +3,7 @@
  * its owner says little about the next attempt. But when the mesh has ended a task three times for the same reason, a
  * fourth attempt would most likely end in the same way.
  */
-import { type ErrorCode, isServer, LIMITS, neverRestarts, type Reason } from '../base/index.ts'
+import { type ErrorCode, isEndless, LIMITS, neverRestarts, type Reason } from '../base/index.ts'
 import { beginRestartPause } from './holds.ts'
 import type { EndCause, Outcome } from './messages.ts'
 import { hasEndlessAttempts, type TaskRecord } from './task-record.ts'
@@ -119,7 +119,7 @@ export function restartsOnRequestedNode(record: TaskRecord): boolean {
 }
 
 const isRepeatable = ({ retries, work, demand }: TaskRecord): boolean =>
-  retries !== undefined || isServer(demand.resources) || uploadedFolderOf(work)?.checkpoint !== undefined
+  retries !== undefined || isEndless(demand.resources) || uploadedFolderOf(work)?.checkpoint !== undefined
 
 /**
  * Whether an ended attempt is left out of the attempt limit. A shutdown still counts for a task without retries or a checkpoint, so that

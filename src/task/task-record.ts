@@ -2,7 +2,7 @@ import { z } from 'zod'
 import {
   type DownloadState,
   downloadStateSchema,
-  isServer,
+  isEndless,
   type LeaseId,
   type NodeId,
   neverRestarts,
@@ -353,7 +353,7 @@ export function asksForResources({ demand }: Pick<TaskRecord, 'demand'>): boolea
 
 /** `--restart always` takes effect with the first start, so that a mistyped command fails at once. */
 export const hasEndlessAttempts = ({ demand, starts }: TaskRecord): boolean =>
-  starts > 0 && isServer(demand.resources)
+  starts > 0 && isEndless(demand.resources)
 
 /** Whether the task was interrupted, and neither a plain cancel nor a revocation has followed. */
 export const isInInterruptGracePeriod = ({ isInterrupted, isEscalated, attempt }: TaskRecord): boolean =>

@@ -1,8 +1,9 @@
 import type { Command } from 'commander'
 import {
   CodedError,
-  isServer,
+  isEndless,
   isStepWait,
+  keepsCopy,
   type Notice,
   neverRestarts,
   notice,
@@ -43,7 +44,7 @@ function keeperText(task: TaskView, request: RunRequest): string | undefined {
 }
 
 const repeats = ({ retries = 0, folder, demand }: RunRequest): boolean =>
-  retries > 0 || folder?.checkpoint !== undefined || isServer(demand?.resources)
+  retries > 0 || folder?.checkpoint !== undefined || isEndless(demand?.resources)
 
 /** Tells the user which machines must stay on, for a task that was not handed over to another machine. */
 function needText(task: TaskView, request: RunRequest): string | undefined {
@@ -180,7 +181,7 @@ export function addSubmitCommand(cli: Cli, program: Command): void {
               reader: hasInput ? 'a submitted command gets' : undefined,
               advice: 'put it into a file, or use `populi run`',
             }),
-            isServer(resources) && resources?.image !== undefined && task.server === undefined
+            keepsCopy(resources) && resources?.image !== undefined && task.server === undefined
               ? notice('task.volumes_deleted', {})
               : [],
           ].flat(),

@@ -1,6 +1,6 @@
 /** The fields with which a caller describes a task that it submits. */
 
-import { CodedError, invalidInput, isServer, type TaskId } from '../../base/index.ts'
+import { CodedError, invalidInput, isEndless, type TaskId } from '../../base/index.ts'
 import type { TaskRecord } from '../../task/index.ts'
 import {
   createTaskArrayState,
@@ -34,7 +34,7 @@ export function buildBatchTaskFields(request: RunRequest): Batch {
 /** @throws CodedError `task.restart_needs_node`, `task.not_for_restart` */
 export function checkRestartRequest(request: RunRequest): void {
   const { demand, on, array, machines, retries = 0, timeoutMs, folder, fallback } = request
-  if (!isServer(demand?.resources)) return
+  if (!isEndless(demand?.resources)) return
   const [option] =
     Object.entries({
       '--everywhere': array?.machines !== undefined,

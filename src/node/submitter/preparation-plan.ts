@@ -2,7 +2,7 @@
 
 import {
   isInstallerVariable,
-  isServer,
+  keepsCopy,
   LIMITS,
   listDatasetOptions,
   type PeerId,
@@ -34,7 +34,7 @@ function findEarlySetup({ work, demand }: TaskRecord): UploadedFolder['setup'] {
 
 /** A server updates its own copy. */
 function findFolderToPrepare(record: TaskRecord): UploadedFolder | undefined {
-  const folder = isServer(record.demand.resources) ? undefined : uploadedFolderOf(record.work)
+  const folder = keepsCopy(record.demand.resources) ? undefined : uploadedFolderOf(record.work)
   const isSmall = folder?.bytes !== undefined && folder.bytes < LIMITS.preparedFolderBytesMin
   return isSmall && findEarlySetup(record) === undefined ? undefined : folder
 }

@@ -7,7 +7,7 @@
 import {
   CodedError,
   hasExitedItself,
-  isServer,
+  keepsCopy,
   LIMITS,
   type Receipt,
   serverKeyOf,
@@ -152,7 +152,7 @@ export class ResultDownload {
    */
   async get(attempt?: number): Promise<DownloadState | undefined> {
     const { state, attempt: newest, folder, demand } = this.init.record()
-    const isInUse = isServer(demand.resources)
+    const isInUse = keepsCopy(demand.resources)
       ? newest !== undefined && (!isFinal(state) || keepsData(this.init.record()))
       : state === 'running' && (attempt ?? newest?.number) === newest?.number
     if (isInUse && folder !== undefined) return (await this.soFar()) ?? buildDownloadState({ state: 'home' })

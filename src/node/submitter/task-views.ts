@@ -1,4 +1,4 @@
-import { isServer, pickLauncherFields, serverKeyOf } from '../../base/index.ts'
+import { isEndless, pickLauncherFields, serverKeyOf } from '../../base/index.ts'
 import { readGridValues } from '../../base/values/index.ts'
 import {
   attemptLabel,
@@ -56,7 +56,7 @@ export function buildTaskView(record: TaskRecord): TaskView {
       ...(record.on !== undefined && { queuedFor: record.on }),
       ...(record.isHeld && { isHeld: true }),
     }),
-    ...(isServer(record.demand.resources) && {
+    ...(isEndless(record.demand.resources) && {
       restartsAlways: true,
       server: serverKeyOf(record.demand.resources),
     }),

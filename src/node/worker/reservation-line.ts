@@ -10,7 +10,7 @@
 import {
   addAmounts,
   findInsufficientResource,
-  isServer,
+  isEndless,
   LIMITS,
   type PeerId,
   type Reason,
@@ -210,7 +210,7 @@ export class ReservationQueue {
   private chooseIfDue(ticket: ReservationTicket, supply: MachineSupply): readonly PlacementGpu[] | undefined {
     // A server would keep its GPU, and so the others idle, for ever.
     const isEarlier = ({ turn, startTurn = 0, gpus }: ReservationTicket): boolean =>
-      (turn < ticket.turn && startTurn < (ticket.overtakenTurn ?? LAST)) || isServer(gpus?.resources)
+      (turn < ticket.turn && startTurn < (ticket.overtakenTurn ?? LAST)) || isEndless(gpus?.resources)
     if (findInsufficientResource(ticket.need, subtractAmounts(supply, this.sumHeld(isEarlier))))
       return undefined
     if (ticket.gpus === undefined) return []

@@ -3,7 +3,7 @@
  * machine is off. So the worker asks the submitter about each one that does not run here, until it has ended.
  */
 import { z } from 'zod'
-import { decode, encode, isServer, LIMITS, type Logger, type PeerId } from '../../base/index.ts'
+import { decode, encode, keepsCopy, LIMITS, type Logger, type PeerId } from '../../base/index.ts'
 import type { MetaStore } from '../../store/index.ts'
 import { type OfferRecord, uploadedFolderOf } from '../../task/index.ts'
 import { peerRequest } from '../peers/request.ts'
@@ -75,7 +75,7 @@ export class RestartingTasks {
     const { submitter, taskId, idempotencyKey, work, resources } = record
     const hasFolder = work !== undefined && uploadedFolderOf(work) !== undefined
     const hasImage = resources?.image !== undefined
-    if (!isServer(resources) || !(hasFolder || hasImage)) return true
+    if (!keepsCopy(resources) || !(hasFolder || hasImage)) return true
     if (this.entries.some((entry) => volumeKeyOf(entry) === volumeKeyOf(record))) return true
     if (this.entries.length >= LIMITS.restartingTasksMax) return false
     this.save([...this.entries, { submitter, taskId, idempotencyKey, hasFolder, hasImage }])

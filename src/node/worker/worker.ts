@@ -7,7 +7,7 @@ import {
   CodedError,
   type ExecutionId,
   findLimitBlockers,
-  isServer,
+  isEndless,
   type LeaseId,
   LIMITS,
   type PeerId,
@@ -261,7 +261,7 @@ export class Worker {
   listSilentJobs(forMs: number): readonly number[] {
     const now = this.init.clock.now()
     return [...this.attemptTable.live].flatMap(({ activeAt = now, task: { record } }) =>
-      now - activeAt >= forMs && !isServer(record.resources) ? record.taskId : [],
+      now - activeAt >= forMs && !isEndless(record.resources) ? record.taskId : [],
     )
   }
 

@@ -194,6 +194,7 @@ describe('composed nodes over a virtual network', () => {
         signal: undefined,
         quiet: true,
         name: 'sleep',
+        taskKind: 'job',
         ranMs: 4000,
         runState: 'complete',
         cancelLatencyMs: undefined,

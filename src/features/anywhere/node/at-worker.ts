@@ -1,6 +1,6 @@
 /** Lets a worker answer calls (status, logs, wait, cancel) about a task that it runs, while the task's submitter is unreachable. */
 
-import { CodedError, isServer, type NodeId, type TaskId } from '../../../base/index.ts'
+import { CodedError, isEndless, type NodeId, type TaskId } from '../../../base/index.ts'
 import type {
   EventCallback,
   LogEvent,
@@ -24,7 +24,7 @@ const POLL_MS = 200
 function finalStateOf({ outcome, shared, resources }: OfferRecord): TaskView['state'] | undefined {
   if (outcome === undefined || !isTaskEndingCause(outcome.cause)) return undefined
   if (outcome.cause === 'cancelled') return 'cancelled'
-  if (isServer(resources) && outcome.cause !== 'timeout') return undefined
+  if (isEndless(resources) && outcome.cause !== 'timeout') return undefined
   if (outcome.cause !== 'exited') return 'failed'
   if (outcome.exitCode === 0) return 'completed'
   return shared?.has_retry === true ? undefined : 'failed'

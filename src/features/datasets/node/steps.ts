@@ -7,7 +7,7 @@ import {
   CodedError,
   datasetStatesSchema,
   formatNoticeLines,
-  isServer,
+  keepsCopy,
   toCodedError,
   tryOrUndefined,
 } from '../../../base/index.ts'
@@ -154,7 +154,7 @@ export class DatasetSteps {
       if (!staysInsideFolder(copy, dirname(name))) throw refuse('a data set cannot lie behind a link')
       if (tryOrUndefined(() => readlinkSync(location)) === target) continue
       const found = lstatSync(location, { throwIfNoEntry: false })
-      if (found && !found.isSymbolicLink() && isServer(record.resources))
+      if (found && !found.isSymbolicLink() && keepsCopy(record.resources))
         throw refuse('the server has data of its own there')
       // It is left from an earlier upload, or from `--keep`.
       if (found) void this.store.remove(location)

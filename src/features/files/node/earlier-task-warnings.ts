@@ -1,6 +1,6 @@
 /** Warnings about what a task gets, or lacks, from earlier tasks of its folder. */
 
-import { isServer, type Notice, notice } from '../../../base/index.ts'
+import { keepsCopy, type Notice, notice } from '../../../base/index.ts'
 import type { RunRequest, TaskView } from '../../../node/control/index.ts'
 
 /** A task that was submitted on this machine from a folder, whether it or a keeper has it. */
@@ -32,7 +32,7 @@ export function warnAboutOpenTasks(
   const checkpoint = folder?.checkpoint
   const inOrder = open.toSorted((one, other) => one.createdUnixMs - other.createdUnixMs)
   const newest = inOrder.at(-1)
-  const lastServer = inOrder.findLast((one) => one.restartsAlways && isServer(demand?.resources))
+  const lastServer = inOrder.findLast((one) => one.restartsAlways && keepsCopy(demand?.resources))
   const retried = open.find(({ taskId }) => taskId === retryOf)
   const orphan = [retried, lastServer, newest].find((one) => one?.isOrphaned)
   // `populi retry` has a warning of its own for the task that it repeats.

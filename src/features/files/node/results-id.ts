@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { type Demand, isServer, type Resources } from '../../../base/index.ts'
+import { type Demand, keepsCopy, type Resources } from '../../../base/index.ts'
 import { type AttemptName, attemptLabel } from '../../../task/index.ts'
 import { ALL_ATTEMPTS_LABEL } from '../core/index.ts'
 
@@ -16,7 +16,7 @@ interface Task {
  * worker know. Knowing the id thus grants access, and the worker needs no list of owners.
  */
 export function resultsIdOf(task: Task, attempt: AttemptName): string {
-  const isShared = isServer(task.resources ?? task.demand?.resources)
+  const isShared = keepsCopy(task.resources ?? task.demand?.resources)
   return buildResultsId(task, isShared ? ALL_ATTEMPTS_LABEL : attemptLabel(attempt))
 }
 

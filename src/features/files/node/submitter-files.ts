@@ -8,7 +8,7 @@ import {
   formatSize,
   fromWarnings,
   includesTask,
-  isServer,
+  keepsCopy,
   LIMITS,
   type Logger,
   listTasksOfRanges,
@@ -127,7 +127,7 @@ export class SubmitterFiles implements ResultDownloadService {
     const key = serverKeyOf(request.demand?.resources)
     // A server finds the data of its earlier tasks in place.
     const earlier = ofFolder.filter(({ server }) => key === undefined || server !== key)
-    const isNewServer = isServer(request.demand?.resources) && request.typedOn === undefined
+    const isNewServer = keepsCopy(request.demand?.resources) && request.typedOn === undefined
     const servers = isNewServer ? await this.readServers(path, ofFolder) : []
     const others = servers.filter(({ task }) => earlier.includes(task))
     const aboutServers = checkServerData(request.name, others, (name) => existsSync(join(path, name)))
@@ -461,7 +461,7 @@ export class SubmitterFiles implements ResultDownloadService {
 /** The first attempt whose files `attempt` has. On one machine, servers and tasks with checkpoints keep their files. */
 function findFirstContinued(record: TaskRecord, attempt: Pick<EarlierAttempt, 'number' | 'peer'>): number {
   const checkpoint = uploadedFolderOf(record.work)?.checkpoint
-  if (checkpoint === undefined && !isServer(record.demand.resources)) return attempt.number
+  if (checkpoint === undefined && !keepsCopy(record.demand.resources)) return attempt.number
   const elsewhere = record.earlier?.findLast(
     ({ number, peer }) => number < attempt.number && peer !== attempt.peer,
   )
@@ -513,7 +513,7 @@ function describeSubmission({
   const request = asTyped && Object.fromEntries(Object.entries(asTyped).filter(isStored))
   const members = array ? countNumbersInRanges(array.indices) : 0
   // A server is retried in order to get new code.
-  const compared = isServer(demand?.resources) ? undefined : retryOf
+  const compared = keepsCopy(demand?.resources) ? undefined : retryOf
   return { sameCodeAs, retryOf: compared, submission: request && { request: toJson(request), members } }
 }
 

@@ -3,7 +3,7 @@
 import {
   type Clock,
   formatFirstFew,
-  isServer,
+  keepsCopy,
   LIMITS,
   listTasksOfRanges,
   notice,
@@ -107,7 +107,7 @@ export class TaskInputs {
         ? ''
         : `; \`populi files ${task} --get --attempt ${last.number}\` fetches those`
     const detail =
-      starts > 0 && shared === undefined && !isServer(record.demand.resources)
+      starts > 0 && shared === undefined && !keepsCopy(record.demand.resources)
         ? ` on ${attempt?.nodeId}, ${beginning}${fetching}`
         : undefined
     const restart = notice('files.restarted', { task: record.name ?? `task ${task}`, detail })

@@ -6,7 +6,7 @@ import {
   CodedError,
   type ExecutionId,
   hasExitedItself,
-  isServer,
+  keepsCopy,
   LIMITS,
   type Logger,
   type PeerId,
@@ -218,7 +218,7 @@ export class WorkerFiles implements TaskFiles {
     const copy = this.setUpCopies.get(workspace)
     this.setUpCopies.delete(workspace)
     // Any other copy runs the setup again.
-    if (copy !== undefined && !isServer(record.resources))
+    if (copy !== undefined && !keepsCopy(record.resources))
       await this.claim(record, copy).catch(() => undefined)
   }
 
@@ -332,7 +332,7 @@ export class WorkerFiles implements TaskFiles {
       await this.release(record)
     } catch (thrown) {
       // A collection frees the copy too.
-      if (!isServer(record.resources)) this.owed.add({ request: { execution: resultsIdOf(record, record) } })
+      if (!keepsCopy(record.resources)) this.owed.add({ request: { execution: resultsIdOf(record, record) } })
       throw thrown
     } finally {
       this.forget(record)
@@ -417,7 +417,7 @@ export class WorkerFiles implements TaskFiles {
     const { workspace: id, results } = this.reserve(record)
     const filled = await this.shared.enter(record, signal, async () => {
       const kept =
-        (shared !== undefined || isServer(record.resources)) &&
+        (shared !== undefined || keepsCopy(record.resources)) &&
         (await client.call('reenter', { workspace: id, execution: results }))
       if (kept) return { ...kept, files: 0, bytes: 0 }
       const ended = [...this.unreleased].flatMap(([execution, origin]) =>
@@ -434,11 +434,11 @@ export class WorkerFiles implements TaskFiles {
       const answer = await untilAborted(requestFileTree(this.init, record.submitter, tree, hello), signal)
       const { from, warnings = [], resumes: execution } = answer
       const resumes = execution && checkpoint ? { execution, checkpoint } : undefined
-      if (resumes && !isServer(record.resources))
+      if (resumes && !keepsCopy(record.resources))
         await this.requireCollected(resumes.execution).catch(unlessForgotten)
       const isMember = isArrayMember(record)
       // After a power cut, any other task begins again with a copy that is compared with its snapshot.
-      const syncsLater = (checkpoint ?? shared) === undefined && !isServer(record.resources)
+      const syncsLater = (checkpoint ?? shared) === undefined && !keepsCopy(record.resources)
       const request = {
         ...copyRequest,
         from,

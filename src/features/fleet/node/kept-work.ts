@@ -1,6 +1,6 @@
 /** Evaluates what happened to a machine's tasks during and after its absence. */
 
-import { isServer, LIMITS, type Reason } from '../../../base/index.ts'
+import { isEndless, LIMITS, type Reason } from '../../../base/index.ts'
 import { describeTaskState } from '../../../node/index.ts'
 import { isFinal, type TaskRecord } from '../../../task/index.ts'
 import type { AbsenceReconnectReport } from '../spec.ts'
@@ -47,7 +47,7 @@ const isOnItsWay = ({ state }: TaskRecord): boolean =>
   !isFinal(state) && state !== 'running' && state !== 'queued'
 
 const isRepeated = ({ starts, retries, demand, group }: TaskRecord): boolean =>
-  !isServer(demand.resources) && starts > (group?.size ?? 1) + (retries?.failedOn.length ?? 0)
+  !isEndless(demand.resources) && starts > (group?.size ?? 1) + (retries?.failedOn.length ?? 0)
 
 /** Describes what the mesh did wrong with a task: started it twice, lost it, or left it stuck. A command's own failure does not count. */
 function problemOf(task: TaskRecord): readonly string[] {

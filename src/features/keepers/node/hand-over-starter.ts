@@ -5,7 +5,7 @@ import {
   CodedError,
   formatSize,
   fromWarnings,
-  isServer,
+  isEndless,
   LIMITS,
   type Notice,
   notice,
@@ -328,7 +328,7 @@ export class HandOverStarter {
       .filter(({ self, peer }) => !self && !node.orders.adminState(peer).isRetired)
     const machines = others.map(({ peer }) => describeKeeperCandidate(host, peer))
     // A server with `--restart always` never ends, so it neither joins a queue nor draws other tasks to its keeper.
-    const queues = (isServer(request.demand?.resources) ? [] : handOvers.all())
+    const queues = (isEndless(request.demand?.resources) ? [] : handOvers.all())
       .filter(({ task }) => task.endedUnixMs === undefined && !task.restartsAlways)
       .map(({ keeper }) => keeper.peer)
     const wishes = { on, related, queues, needs: await this.listNeeds(request, machines) }
@@ -548,7 +548,7 @@ export class HandOverStarter {
       argv: request.argv,
       name: request.name,
       kind: kindOfTask({ work: buildTaskWork(request), resources }),
-      ...(isServer(resources) && { restartsAlways: true, server: serverKeyOf(resources) }),
+      ...(isEndless(resources) && { restartsAlways: true, server: serverKeyOf(resources) }),
       attached: false,
       state: 'queued',
       source: 'note',

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import {
   CodedError,
   includesTask,
-  isServer,
+  keepsCopy,
   LIMITS,
   present,
   rangesOfTask,
@@ -260,7 +260,7 @@ export class KeeperTaskCallProxy {
     const isReplaced =
       isWaiting || (entry.task.server !== undefined && entry.state !== 'over' && repeated.keeper === 'here')
     const continues =
-      (isServer(repeated.demand?.resources) && entry.task.server === undefined) ||
+      (keepsCopy(repeated.demand?.resources) && entry.task.server === undefined) ||
       (await resumesWithLeftFiles(
         toLocalTaskView(entry, entry.task),
         present(host.hooks.one('resultDownloads'), 'the feature files').listCheckpoints,

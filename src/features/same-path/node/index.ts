@@ -6,7 +6,7 @@ import { dirname, join, relative } from 'node:path'
 import {
   CodedError,
   type ExecutionId,
-  isServer,
+  isEndless,
   needsMount,
   notice,
   PROJECT_TOOLS,
@@ -162,7 +162,7 @@ class SamePathFiles {
     if (command === undefined || origin === undefined || own === undefined) return undefined
     const [execution, program] = [executionIdOf(record), await readProgram(command, own.copy)]
     // A server never ends, and would lose its data if it left its copy.
-    const mayWait = !isServer(record.resources)
+    const mayWait = !isEndless(record.resources)
     const [key = '', group] = [own.copies[0], command.files?.shared ?? execution]
     if (
       mayWait &&

@@ -6,7 +6,7 @@ import type {
   ScheduleVersion,
   SignedScheduleDefinition,
 } from '../../../authority/index.ts'
-import { CodedError, isErrorWithCode, isServer, type UnixMs } from '../../../base/index.ts'
+import { CodedError, isEndless, isErrorWithCode, type UnixMs } from '../../../base/index.ts'
 import { findClosestWord, findMatchingName, parseValueOrThrow } from '../../../base/values/index.ts'
 import { buildPlacementPolicy } from '../../../node/index.ts'
 import {
@@ -322,7 +322,7 @@ export class ScheduleRequestHandler {
     const { config, self, keys } = this.context
     if (config.witness) throw new CodedError('node.witness')
     const settings = { ...given, policy: buildPlacementPolicy(config) }
-    if (isServer(given.demand?.resources))
+    if (isEndless(given.demand?.resources))
       throw new CodedError('task.not_for_restart', { option: 'a schedule' })
     this.refuseUnknownOptions(given)
     const signed = signScheduleSettings(keys, name, settings)

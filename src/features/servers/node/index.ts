@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { isServer, serverKeyOf, tryOrUndefined } from '../../../base/index.ts'
+import { keepsCopy, serverKeyOf, tryOrUndefined } from '../../../base/index.ts'
 import type { RunRequest } from '../../../node/control/index.ts'
 import { buildTaskView, type FeatureParts, type Host } from '../../../node/index.ts'
 import { DownServers } from './down-servers.ts'
@@ -40,7 +40,7 @@ export function create(host: Host): FeatureParts {
 }
 
 function keepsData({ node, core, registry }: Host, { demand, on = '' }: RunRequest): boolean {
-  if (!isServer(demand?.resources) || node.rights.role !== 'admin') return false
+  if (!keepsCopy(demand?.resources) || node.rights.role !== 'admin') return false
   const worker = registry.peerOf(core.existing(on))
   return worker !== undefined && !node.features.lacks(worker, 'option:server')
 }

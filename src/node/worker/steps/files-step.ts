@@ -3,7 +3,7 @@
  * provably terminated, the files that it created or changed are stored for the submitter.
  */
 
-import { isServer, toCodedError } from '../../../base/index.ts'
+import { keepsCopy, toCodedError } from '../../../base/index.ts'
 import type { ExecutionEnd } from '../../../exec/index.ts'
 import { readProcess } from '../../../os/index.ts'
 import {
@@ -54,7 +54,7 @@ export async function recoverFiles(
   record: OfferRecord,
   isTerminated: boolean,
 ): Promise<Outcome['files']> {
-  if (!hasFolder(record) || isServer(record.resources)) return undefined
+  if (!hasFolder(record) || keepsCopy(record.resources)) return undefined
   return isTerminated ? await collectLeftFiles(files, record, {}) : UNCOLLECTED_RESULTS
 }
 
@@ -128,7 +128,7 @@ class FilesStep implements AttemptStep {
   /** With `--restart always`, the copy stays as it is unless it is certain that no attempt follows. */
   private isKeptAfter({ cause }: Outcome): boolean {
     const isLast = cause === 'cancelled' && (this.stopped === 'cancelled' || this.stopped === 'deadline')
-    return isServer(this.init.record.resources) && !isLast
+    return keepsCopy(this.init.record.resources) && !isLast
   }
 
   private async withFiles(outcome: Outcome, end: End): Promise<Outcome> {
