@@ -242,7 +242,7 @@ describe('a worker that does not stop when it must', () => {
 
   /** Repeats the call until the worker begins it. On a busy machine, the short lease can end before that. */
   async function startAtWorker(call: FunctionCall) {
-    for (;;) {
+    for (let tries = 1; ; tries++) {
       writeFileSync(journal, '')
       const task = await home.submit(call)
       const onEnd = vi.fn()
@@ -250,6 +250,9 @@ describe('a worker that does not stop when it must', () => {
       const hasBegun = () => lines().some(({ node }) => node === at.name)
       await vi.waitUntil(() => hasBegun() || onEnd.mock.calls.length > 0, { timeout: WAIT_MS, interval: 20 })
       if (hasBegun()) return task
+      expect(tries, `the worker has begun no call; the last ended with ${onEnd.mock.lastCall}`).toBeLessThan(
+        20,
+      )
     }
   }
 
