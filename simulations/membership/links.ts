@@ -1,6 +1,6 @@
 /**
  * Connections between members, with the behaviour of a node's transport. Neighbours are always connected, and dialled
- * again with the connector's back-off. Other members are connected to when there is something to send, until nothing
+ * again with the reconnector's backoff. Other members are connected to when there is something to send, until nothing
  * was sent for a while.
  *
  * A connection has two *ends*. Each stays open until it is closed or notices the loss. When a process is killed, its

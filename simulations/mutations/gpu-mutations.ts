@@ -9,7 +9,7 @@ export const GPU_MUTATIONS: readonly Mutation[] = [
     why: 'The ledger counts only the first GPU of a task as taken.',
     edits: [
       {
-        file: 'src/node/devices/device-ledger.ts',
+        file: 'src/node/devices/gpu-assignments.ts',
         find: 'uuids.includes(uuid)',
         replace: 'uuids[0] === uuid',
       },
@@ -25,7 +25,7 @@ export const GPU_MUTATIONS: readonly Mutation[] = [
   {
     name: 'shares-before-priority',
     why: 'Priority counts only among the tasks of one submitter.',
-    edits: [{ file: 'src/node/worker/reservation-line.ts', find: '[-priority, ', replace: '[' }],
+    edits: [{ file: 'src/node/worker/reservation-queue.ts', find: '[-priority, ', replace: '[' }],
     scenarios,
   },
   {

@@ -9,8 +9,8 @@ import { type OwnInterface, ownInterfaces } from '../net/interfaces/index.ts'
 import { hasBattery, readRawCommandLine } from '../os/index.ts'
 import { exitCodeOfSignal } from './exit-code.ts'
 import { createLocalTerminal, type LocalTerminal } from './home-terminal.ts'
-import type { ForwardedStdin } from './passed-input.ts'
 import { hasUnreadInput, openForwardedStdin } from './process-input.ts'
+import type { ForwardedStdin } from './stdin-forwarder.ts'
 
 export interface CliIo {
   readonly env: Readonly<Record<string, string | undefined>>

@@ -5,7 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { isatty } from 'node:tty'
 import { LIMITS, tryOrUndefined } from '../base/index.ts'
 import { openPeekableInput } from '../os/index.ts'
-import { type ForwardedStdin, forwardStdinAsStream, PeekingStdinForwarder } from './passed-input.ts'
+import { type ForwardedStdin, forwardStdinAsStream, PeekingStdinForwarder } from './stdin-forwarder.ts'
 
 const [STDIN, STDOUT] = [0, 1]
 const KEYBOARD_POLL_MS = 50

@@ -42,7 +42,7 @@ export interface ExecutionSpec {
   readonly client?:
     | { readonly name: string; readonly isOwn: boolean; readonly stopSignal?: number }
     | undefined
-  /** Puts `docker` and `podman` wrappers on the command's `PATH`, to track the containers it starts (`containers/wrappers.ts`). */
+  /** Puts `docker` and `podman` wrappers on the command's `PATH`, to track the containers it starts (`containers/task-started-containers.ts`). */
   readonly hasWrappers?: boolean | undefined
   /** The command gets only `env` and the marker variables, and inherits nothing from the node or the machine. */
   readonly isIsolated?: boolean | undefined

@@ -27,7 +27,7 @@ import {
   sendSignal,
   setSessionNice,
 } from '../os/index.ts'
-import type { CommandContainers } from './containers/guardian-side.ts'
+import type { CommandContainers } from './containers/command-containers.ts'
 import type { ExecutionDeadline, LeftoverProcess } from './execution.ts'
 import { InputPump } from './input-pump.ts'
 import { interruptProcessGroup } from './interrupt.ts'

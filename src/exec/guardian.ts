@@ -9,9 +9,13 @@ import {
 } from '../base/index.ts'
 import { isAlive, type ProcessIdentity, type ProcessInfo, sendSignal } from '../os/index.ts'
 import type { CommandStarter } from './command-starter.ts'
+import {
+  CommandContainers,
+  createGuardianEngineRunner,
+  isConmonProcess,
+} from './containers/command-containers.ts'
 import type { EngineCliRunner } from './containers/engine.ts'
-import { CommandContainers, createGuardianEngineRunner, isConmonProcess } from './containers/guardian-side.ts'
-import { engineWrappersFolder, TaskStartedContainers } from './containers/wrappers.ts'
+import { engineWrappersFolder, TaskStartedContainers } from './containers/task-started-containers.ts'
 import { GuardedExecution, POLL_MS } from './guarded-execution.ts'
 import type { ExecutionJournal } from './journal.ts'
 import { buildMarkerVariables, readGuardianOwnerId } from './markers.ts'

@@ -27,7 +27,6 @@ import {
 import type { Fact } from './fact.ts'
 import { NVML_ERROR, NVML_SUCCESS } from './nvml-codes.ts'
 import { XidEventCollector } from './nvml-events.ts'
-import { TensorActivitySampler } from './nvml-gpm.ts'
 import { type NvmlFunction, type NvmlLibrary, openNvml } from './nvml-library.ts'
 import { queryDeviceProcesses } from './nvml-processes.ts'
 import {
@@ -39,6 +38,7 @@ import {
   truncateGpuText,
 } from './nvml-query.ts'
 import { queryNvlinkTargets, queryPciPaths } from './nvml-topology.ts'
+import { TensorActivitySampler } from './tensor-activity.ts'
 
 export interface NvmlPaths {
   /** The path of the NVML library, or a file name for the dynamic loader to search for. */

@@ -6,7 +6,7 @@ import type { RequestListener, Server, ServerOptions } from 'node:http'
 import type { Socket } from 'node:net'
 import { LIMITS, type Logger } from '../base/index.ts'
 import type { ConnectionLimiter } from './connections.ts'
-import type { HttpDispatcher } from './listener.ts'
+import type { HttpDispatcher } from './dispatcher.ts'
 import type { ReloadingTlsCertificate } from './tls.ts'
 
 export const HTTP_SERVER_TIMEOUTS: ServerOptions = {

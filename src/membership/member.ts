@@ -7,7 +7,7 @@
  * of the messages. It is the rule of SWIM §4.2 with `left` on top: a member that says goodbye has reported its own end,
  * and no suspicion of others overrules it. A dead member can therefore come back only with a higher incarnation.
  *
- * *When* a fact is believed is decided elsewhere (`suspicions.ts`, `sync.ts`). A believed fact is never taken back.
+ * *When* a fact is believed is decided elsewhere (`suspicions.ts`, `anti-entropy.ts`). A believed fact is never taken back.
  */
 import {
   asIncarnation,
@@ -21,7 +21,7 @@ import type { Timer } from './agenda.ts'
 import type { LinkFault, MemberStatus, MemberView } from './events.ts'
 import { peerHash } from './peer-hash.ts'
 import type { Probe } from './probe.ts'
-import type { RoundTripEstimator } from './rtt.ts'
+import type { RoundTripEstimator } from './round-trip-estimator.ts'
 import type { SignedRecord } from './signed-record.ts'
 import type { Suspicion } from './suspicion.ts'
 

@@ -13,7 +13,7 @@
  */
 import { assert, type BootMs, type PeerId, unreachable } from '../base/index.ts'
 import { AccusationBatcher } from './accusations.ts'
-import { HeartbeatPublisher, type SignRecord } from './beacon.ts'
+import { AntiEntropy } from './anti-entropy.ts'
 import { MembershipContext, type MembershipContextInit } from './context.ts'
 import type {
   IgnoredMessageCounts,
@@ -23,13 +23,13 @@ import type {
   MemberView,
 } from './events.ts'
 import type { GossipMessage } from './gossip.ts'
-import { MemberUpdateHandler } from './hearing.ts'
+import { HeartbeatPublisher, type SignRecord } from './heartbeat-publisher.ts'
 import type { Member } from './member.ts'
+import { MemberUpdateHandler } from './member-updates.ts'
+import { ProbeResponder } from './probe-responder.ts'
 import { NodeRecordExchange, type VerifyRecord } from './records.ts'
-import { ProbeResponder } from './relays.ts'
 import type { StreamMessage } from './stream-messages.ts'
 import { Suspicions } from './suspicions.ts'
-import { AntiEntropy } from './sync.ts'
 import { MembershipTable } from './table.ts'
 
 interface MembershipInit extends MembershipContextInit {

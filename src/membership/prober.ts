@@ -17,7 +17,7 @@ import type { MembershipContext } from './context.ts'
 import { firstIncarnation, generationOf } from './incarnation.ts'
 import type { Member } from './member.ts'
 import { Probe } from './probe.ts'
-import { RoundTripEstimator } from './rtt.ts'
+import { RoundTripEstimator } from './round-trip-estimator.ts'
 import type { Ack, IndirectAck, Ping, PingReq } from './stream-messages.ts'
 import type { MembershipTable } from './table.ts'
 

@@ -67,7 +67,7 @@ export function createLibp2pHost(init: HostInit): Promise<Libp2pHost> {
       // Use the whole dial timeout, because libp2p's single address stands for all of the peer's addresses. `Dialler` times out each one itself.
       addressDialTimeout: init.settings.dialTimeoutMs,
       dialTimeout: init.settings.dialTimeoutMs,
-      // Disable libp2p's reconnects, which Kad-DHT would trigger for its closest peers. Only `connector.ts` may reconnect peers.
+      // Disable libp2p's reconnects, which Kad-DHT would trigger for its closest peers. Only `reconnector.ts` may reconnect peers.
       maxParallelReconnects: 0,
     },
     // Disabled because libp2p's monitor pings at most every 5 s and closes busy connections (issues 3463, 3504). `membership` detects failures instead.

@@ -7,12 +7,12 @@
  */
 import type { Connection, Stream } from '@libp2p/interface'
 import { type BootMs, type Clock, CodedError, type PeerId } from '../base/index.ts'
-import { PeerBanTracker } from './abuse-ledger.ts'
 import { isConnectionChooser, shouldReplaceConnection } from './arbitration.ts'
 import type { CounterName } from './counters.ts'
 import { fromLibp2pPeerId } from './identity.ts'
 import { Link, type LinkDeps, type LinkProtocolViolation } from './link.ts'
 import { rankOfConnection } from './nearness.ts'
+import { PeerBanTracker } from './peer-bans.ts'
 import { PROTOCOLS, type Protocol } from './protocols.ts'
 import { ReceiveWindow } from './receive-window.ts'
 

@@ -6,18 +6,17 @@ import { assert, CodedError, LIMITS, type Logger, type PeerId, present } from '.
 import { AddressWatch } from './address-watch.ts'
 import { isOnOtherMachine, parseListenAddress, stripPeerId } from './addresses.ts'
 import { ByteStreamService } from './byte-streams.ts'
-import { PeerReconnector } from './connector.ts'
 import { NetworkCounters, type TrafficCounts } from './counters.ts'
 import { Dialler } from './dialler.ts'
-import { describeLibp2pError } from './failure.ts'
-import { createConnectionGate } from './gate.ts'
-import { GossipService } from './gossip.ts'
 import {
   type GossipHandler,
   type MessageHandler,
   NetworkEventDispatcher,
   type PeerHandler,
-} from './handlers.ts'
+} from './event-dispatcher.ts'
+import { describeLibp2pError } from './failure.ts'
+import { createConnectionGate } from './gate.ts'
+import { GossipService } from './gossip.ts'
 import { createLibp2pHost, type Libp2pHost } from './host.ts'
 import { peerIdOfSeed, privateKeyOfSeed } from './identity.ts'
 import { reachableAddresses } from './interfaces/index.ts'
@@ -32,6 +31,7 @@ import { PathUpgrader } from './nearer-paths.ts'
 import { rankOfAddress, rankOfConnection } from './nearness.ts'
 import type { PeerConnectionInfo, SendResult } from './peer-facts.ts'
 import { PROTOCOLS, type Protocol, protocolName } from './protocols.ts'
+import { PeerReconnector } from './reconnector.ts'
 import { DEFAULT_NET_SETTINGS, type NetSettings } from './settings.ts'
 import { toNetworkStartError } from './start-failure.ts'
 

@@ -12,8 +12,12 @@ import {
 import { AmdClient, CudaCheck, NvidiaClient } from '../gpu/index.ts'
 import { hasLoadedLibrary, isInHostPidNamespace, readProcess } from '../os/index.ts'
 import { execPath } from './data-dir/surviving-tasks.ts'
-import { type CombinedGpuMonitor, combineGpuMonitors, GpuDriverMonitor } from './devices/device-watch.ts'
-import { GpuManager } from './devices/gpus.ts'
+import {
+  type CombinedGpuMonitor,
+  combineGpuMonitors,
+  GpuDriverMonitor,
+} from './devices/gpu-driver-monitor.ts'
+import { GpuManager } from './devices/gpu-manager.ts'
 import { MachineRecordBuilder } from './devices/machine-record.ts'
 import { createSystemMeter } from './devices/system-meter.ts'
 import type { OpenNodeResources } from './open-node.ts'

@@ -23,8 +23,9 @@ export {
 export { checkDataDirAccess } from './data-dir/folder-access.ts'
 export { checkStore, isStoreInUse, resetStoreForRejoin } from './data-dir/store-care.ts'
 export { endSurvivingTasks } from './data-dir/surviving-tasks.ts'
-export { GpuAssignmentTable } from './devices/device-ledger.ts'
 export { FOREIGN_USE_COOLDOWN_MS } from './devices/foreign-use.ts'
+export { GpuAssignmentTable } from './devices/gpu-assignments.ts'
+export { GpuManager } from './devices/gpu-manager.ts'
 export {
   type ClassifiedGpuProcess,
   classifyGpuProcesses,
@@ -32,7 +33,6 @@ export {
   formatGpuProcess,
 } from './devices/gpu-users.ts'
 export { buildMeshGpuViews } from './devices/gpu-views.ts'
-export { GpuManager } from './devices/gpus.ts'
 export { type Gpu, listProcessesOnGpu } from './devices/inventory.ts'
 export type { OfferedGpu, UnloadableModelServers } from './devices/offered-gpus.ts'
 export { listNodeRecordGpus } from './devices/recorded-gpu.ts'
@@ -77,7 +77,7 @@ export {
   saveTrustedSubmitters,
   saveTrustedWorkers,
 } from './members/trust-store.ts'
-export { ExpulsionCommands } from './mesh/expelling.ts'
+export { ExpulsionCommands } from './mesh/expulsion-commands.ts'
 export { type GuestSandboxPolicy, HookSet, type TaskLoopback } from './mesh/hooks.ts'
 export type { MeshNodeInit } from './mesh/mesh-node.ts'
 export { MeshNode } from './mesh/mesh-node.ts'

@@ -6,7 +6,7 @@
  * session, the oldest task comes first. Deficit round robin was rejected, because its credits depend on past use, which people do not see.
  *
  * A task that fits on no node is skipped, so that no GPU stays idle for it. The queue at each worker keeps smaller tasks from overtaking it for ever
- * (`node/worker/reservation-line.ts`). A worker before version 0.6 has none for GPUs, and is reserved for the task after `LIMITS.passedOverMsMax`.
+ * (`node/worker/reservation-queue.ts`). A worker before version 0.6 has none for GPUs, and is reserved for the task after `LIMITS.passedOverMsMax`.
  */
 
 import { LIMITS, type PeerId, type TaskId } from '../base/index.ts'

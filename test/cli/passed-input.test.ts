@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { PeekingStdinForwarder } from '../../src/cli/passed-input.ts'
+import { PeekingStdinForwarder } from '../../src/cli/stdin-forwarder.ts'
 import type { PeekableInput } from '../../src/os/linux/waiting-input.ts'
 
 class FakeInput implements PeekableInput {

@@ -11,7 +11,7 @@ import {
   type StartedNodeHandle,
 } from '../../src/cli/index.ts'
 import type { TerminationSignal } from '../../src/cli/io.ts'
-import type { ForwardedStdin } from '../../src/cli/passed-input.ts'
+import type { ForwardedStdin } from '../../src/cli/stdin-forwarder.ts'
 import { FEATURES } from '../../src/features/index.ts'
 import type { StoreReport } from '../../src/store/store-check.ts'
 import { FakeControl, INVITE, NOW, STATUS } from '../node/control/fake-control.ts'

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { TensorActivitySampler } from '../../src/gpu/nvml-gpm.ts'
+import { TensorActivitySampler } from '../../src/gpu/tensor-activity.ts'
 
 it('the request for metrics is as large as the structure that the newest NVML declares', () => {
   let bytes = 0

@@ -3,8 +3,8 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { type AddressInfo, connect } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { MiB, silentLogger } from '../../src/base/index.ts'
+import { HttpDispatcher } from '../../src/http/dispatcher.ts'
 import { ByteBudget, ConnectionLimiter } from '../../src/http/index.ts'
-import { HttpDispatcher } from '../../src/http/listener.ts'
 import type { Reply } from '../../src/http/reply.ts'
 
 test.each(['before', 'after'])(

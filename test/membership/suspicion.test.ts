@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { bootMs } from '../../src/base/index.ts'
 import { Timer } from '../../src/membership/agenda.ts'
 import { LocalHealth } from '../../src/membership/local-health.ts'
-import { RoundTripEstimator } from '../../src/membership/rtt.ts'
+import { RoundTripEstimator } from '../../src/membership/round-trip-estimator.ts'
 import { minSuspicionTimeoutMs, Suspicion } from '../../src/membership/suspicion.ts'
 import { LAN, numbered } from './support.ts'
 

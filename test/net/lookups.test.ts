@@ -1,9 +1,9 @@
 /** Queries of the Kad-DHT are expensive for all peers, so they are rare (ADR 0083). */
 import { afterEach, expect, test, vi } from 'vitest'
 import { present, Random, SystemClock, silentLogger } from '../../src/base/index.ts'
-import { PeerReconnector } from '../../src/net/connector.ts'
 import { NetworkCounters } from '../../src/net/counters.ts'
 import { peerIdOfSeed } from '../../src/net/index.ts'
+import { PeerReconnector } from '../../src/net/reconnector.ts'
 import { DEFAULT_NET_SETTINGS } from '../../src/net/settings.ts'
 import { hostOf, seeds, startPair, stopAll } from './support.ts'
 

@@ -5,7 +5,6 @@ import { multiaddr } from '@multiformats/multiaddr'
 import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { backoffMs, bootMs, Random, withJitter } from '../../src/base/index.ts'
-import { PeerBanTracker } from '../../src/net/abuse-ledger.ts'
 import {
   dropStaleAddresses,
   parseListenAddress,
@@ -17,6 +16,7 @@ import { isConnectionChooser, shouldReplaceConnection } from '../../src/net/arbi
 import { describeLibp2pError } from '../../src/net/failure.ts'
 import { peerIdOfSeed } from '../../src/net/index.ts'
 import { compareAddressRanks } from '../../src/net/nearness.ts'
+import { PeerBanTracker } from '../../src/net/peer-bans.ts'
 import { DEFAULT_NET_SETTINGS } from '../../src/net/settings.ts'
 
 const seed = (value: number) => new Uint8Array(32).fill(value)

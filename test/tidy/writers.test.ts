@@ -9,7 +9,7 @@ const UNSYNCED: Readonly<Record<string, string>> = {
   'src/cli/own-command.ts': 'each start writes the script again',
   'src/exec/command-group.ts': 'it writes to the kernel',
   'src/exec/containers/container-execution.ts': 'the engine reads the variables at once',
-  'src/exec/containers/wrappers.ts': 'a script that differs is written again',
+  'src/exec/containers/task-started-containers.ts': 'a script that differs is written again',
   'src/exec/delegation.ts': 'it writes to the kernel',
   'src/exec/journal.ts': 'the processes that it names end with the power',
   'src/features/doctor/cli/self-test/index.ts': 'the input of a test, in a temporary folder',

@@ -23,7 +23,6 @@ import { watchForFullDisk } from '../full-disk.ts'
 import type { LocalTerminal } from '../home-terminal.ts'
 import type { TerminationSignal } from '../io.ts'
 import { findMissingInputHint, hasOtherEnvironment } from '../missing-input-hints.ts'
-import type { ForwardedStdin } from '../passed-input.ts'
 import { listUploadNotices } from '../render/file-notices.ts'
 import { formatDownloadSummary, formatUploadSummary } from '../render/files.ts'
 import { type Colour, createColourizer } from '../render/paint.ts'
@@ -36,6 +35,7 @@ import {
   USUAL_REASONS,
 } from '../render/task.ts'
 import { printable, printableLines } from '../render/text.ts'
+import type { ForwardedStdin } from '../stdin-forwarder.ts'
 
 type StateEvent = Extract<RunEvent, { type: 'state' }>
 

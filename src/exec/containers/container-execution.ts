@@ -24,17 +24,17 @@ import {
   createContainer,
   splitEnvForFileAndPipe,
 } from './arguments.ts'
+import type { ContainerCleanup } from './container-cleanup.ts'
 import type { ContainerEngine, EngineCliRunner } from './engine.ts'
+import { type ContainerAccount, mapAccountToImageUser } from './image-user.ts'
+import { buildContainerName, containerGatePath, containerStateFolder } from './places.ts'
 import {
   extractEngineError,
   findIgnoredLimitWarning,
   parseContainerStartError,
   parseInitExecError,
   pickNonShellVariables,
-} from './engine-output.ts'
-import { type ContainerAccount, mapAccountToImageUser } from './image-user.ts'
-import { buildContainerName, containerGatePath, containerStateFolder } from './places.ts'
-import type { ContainerCleanup } from './removal.ts'
+} from './pull-progress.ts'
 import { writeToNamedPipe } from './variable-pipe.ts'
 import { askEngine, planNamedVolumes } from './volumes.ts'
 

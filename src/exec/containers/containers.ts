@@ -5,6 +5,7 @@ import type { Execution, ExecutionSpec, OutputReader } from '../execution.ts'
 import type { GuardianClient } from '../guardian-client.ts'
 import type { LeftoverExecution } from '../leftovers.ts'
 import { guardianEnvironment, MARKER_VARIABLE_PREFIX } from '../markers.ts'
+import { ContainerCleanup } from './container-cleanup.ts'
 import { type ContainerContext, ContainerExecution } from './container-execution.ts'
 import {
   type ContainerEngine,
@@ -14,12 +15,11 @@ import {
   findContainerEngines,
   findProgramOnPath,
 } from './engine.ts'
-import { extractEngineError } from './engine-output.ts'
 import { ContainerImagePuller } from './images.ts'
 import { buildContainerName, containerGatePath, GATE_MOUNT_PATH } from './places.ts'
-import { ContainerCleanup } from './removal.ts'
+import { extractEngineError } from './pull-progress.ts'
+import { TaskStartedContainers, writeEngineWrapperScripts } from './task-started-containers.ts'
 import { removeNamedVolumes } from './volumes.ts'
-import { TaskStartedContainers, writeEngineWrapperScripts } from './wrappers.ts'
 
 /** How long the engine lookup is cached, and so how soon a newly installed engine is found. */
 const SEARCH_EVERY_MS = 2000

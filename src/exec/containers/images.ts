@@ -14,6 +14,9 @@ import {
 } from '../execution.ts'
 import { qualifyImageName } from './arguments.ts'
 import type { ContainerEngine, EngineCliRunner } from './engine.ts'
+import { chooseGpuEngine } from './gpu-engine.ts'
+import { type ContainerAccount, formatImageUserWarning } from './image-user.ts'
+import { checkNamedPaths } from './named-paths.ts'
 import {
   extractEngineError,
   IMAGE_BUILD_FORMAT,
@@ -23,10 +26,7 @@ import {
   parseImageBuild,
   parseImageInspection,
   parsePullError,
-} from './engine-output.ts'
-import { chooseGpuEngine } from './gpu-engine.ts'
-import { type ContainerAccount, formatImageUserWarning } from './image-user.ts'
-import { checkNamedPaths } from './named-paths.ts'
+} from './pull-progress.ts'
 
 const REPORT_MS = 500
 /** The terminal of a pull must be wide enough for the engine's progress bar and byte counts. */

@@ -4,8 +4,8 @@ import { resolve } from 'node:path'
 import { CodedError, LIMITS } from '../../base/index.ts'
 import type { ContainerPlan, NamedVolume } from './arguments.ts'
 import type { ContainerEngine, EngineCliRunner } from './engine.ts'
-import { extractEngineError } from './engine-output.ts'
 import { buildContainerName, GATE_MOUNT_PATH } from './places.ts'
+import { extractEngineError } from './pull-progress.ts'
 
 export interface EngineContext {
   readonly engine: ContainerEngine

@@ -17,7 +17,7 @@ import type { Execution, ExecutionDeadline, ExecutionEnd, OutputReader } from '.
 import type { NodeKillDeadline } from '../node-guard.ts'
 import type { FunctionHandler, FunctionSpec } from './handler.ts'
 import { invokeFunctionHandler } from './invoke.ts'
-import { FunctionLogQueue } from './logged-lines.ts'
+import { FunctionLogQueue } from './log-queue.ts'
 
 interface InlineCallInit {
   readonly handler: FunctionHandler

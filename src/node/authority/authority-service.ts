@@ -8,7 +8,7 @@ import {
 import { CodedError, LIMITS, type Logger, type PeerId, toCodedError } from '../../base/index.ts'
 import type { RaftCore } from '../../raft/index.ts'
 import type { Rpc } from '../peers/rpc.ts'
-import type { RoleGuard } from '../roles/rights.ts'
+import type { RoleGuard } from '../roles/role-checker.ts'
 import { ROLE_TABLE } from '../roles/role-table.ts'
 import type { AuthorityDriver } from './authority-driver.ts'
 import {

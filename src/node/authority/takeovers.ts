@@ -22,7 +22,7 @@ import type { Rpc } from '../peers/rpc.ts'
 import { type Scheduler, sleep, type Transport } from '../transport/ports.ts'
 import type { AuthorityDriver } from './authority-driver.ts'
 import type { DiskRollbackGuard } from './disk-history.ts'
-import { TakeoverKeyGuard } from './open-keys.ts'
+import { TakeoverKeyGuard } from './takeover-key-guard.ts'
 import {
   BEGIN_TAKEOVER,
   type BeginTakeoverRequest,

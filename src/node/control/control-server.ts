@@ -22,7 +22,7 @@ import {
   toCodedError,
 } from '../../base/index.ts'
 import { UNSUPPORTED_CODES } from '../../os/index.ts'
-import type { RoleChecker } from '../roles/rights.ts'
+import type { RoleChecker } from '../roles/role-checker.ts'
 import { readUpTo } from '../transport/bytes.ts'
 import { describeFirstIssue, toJson } from '../transport/json.ts'
 import { BYTE_STREAM_INPUT, type Call } from './call.ts'

@@ -39,7 +39,7 @@ import {
 import type { EventSink } from '../events/node-events.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import type { ClockSkewTracker } from '../peers/wall-clocks.ts'
-import type { RoleGuard } from '../roles/rights.ts'
+import type { RoleGuard } from '../roles/role-checker.ts'
 import { type Scheduler, type StopTimer, sleep, type Transport } from '../transport/ports.ts'
 import type { LegacyOrderSubjects } from './legacy-subjects.ts'
 import type { MemberRegistry } from './member-registry.ts'

@@ -16,7 +16,7 @@ import {
   type PeerId,
   toCodedError,
 } from '../../base/index.ts'
-import { ALLOW_ALL_ROLE_GUARD, type RoleGuard } from '../roles/rights.ts'
+import { ALLOW_ALL_ROLE_GUARD, type RoleGuard } from '../roles/role-checker.ts'
 import { DialOnDemandQueue, ON_DEMAND_DIAL_TIMEOUT_MS } from '../transport/demand-queue.ts'
 import type { Scheduler, StopTimer, Transport } from '../transport/ports.ts'
 import { type PeerRequest, peerErrorSchema } from './request.ts'

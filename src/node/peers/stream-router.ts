@@ -1,7 +1,7 @@
 /** Every byte stream between two nodes begins with a header that names its kind. The router checks the sender's role and calls that kind's handler. */
 import type { Duplex } from 'node:stream'
 import type { PeerId } from '../../base/index.ts'
-import type { RoleGuard } from '../roles/rights.ts'
+import type { RoleGuard } from '../roles/role-checker.ts'
 import type { Roles } from '../roles/role-table.ts'
 import type { ByteStreams } from '../transport/ports.ts'
 import { connectToLoopback, ignoreStreamErrors, readFirstBytes, spliceConnections } from './connect-ends.ts'

@@ -13,8 +13,8 @@ import {
 import { type OwnInterface, ownInterfaces } from '../../net/interfaces/index.ts'
 import { type FullNodeConfig, parseMemberAddress, SETTINGS, writeSettings } from '../config/index.ts'
 import type { PeerAccessRequest, PeerAccessView } from '../control/views/allow-view.ts'
+import type { PeerAddressDiscovery } from '../members/address-discovery.ts'
 import { createNoSuchNodeError, type MemberRegistry } from '../members/member-registry.ts'
-import type { PeerAddressDiscovery } from '../members/member-search.ts'
 import type { MeshNode } from '../mesh/mesh-node.ts'
 
 type Listened = Pick<FullNodeConfig, 'peerOn' | 'peerHost' | 'peerPort'>

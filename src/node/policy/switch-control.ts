@@ -9,7 +9,7 @@ import {
   type SwitchRequest,
 } from '../control/views/switch-view.ts'
 import type { EventSink } from '../events/node-events.ts'
-import type { RoleGuard } from '../roles/rights.ts'
+import type { RoleGuard } from '../roles/role-checker.ts'
 import { SWITCH_ORDER_REQUEST, SwitchOrderSync, type SwitchOrderSyncInit } from './switch-orders.ts'
 import type { KillSwitches, SwitchOrder } from './switches.ts'
 

@@ -1,6 +1,6 @@
 /**
  * The roles that may send each message of the core protocols (ADR 0049). The tables are keyed by the message types, so a new message
- * without a row does not compile. Control calls, peer requests and streams name their roles where they are declared. `rights.ts` enforces
+ * without a row does not compile. Control calls, peer requests and streams name their roles where they are declared. `role-checker.ts` enforces
  * all of them.
  *
  * A worker only runs commands for other machines. A submitter submits commands and reads their output and results, but runs none. An

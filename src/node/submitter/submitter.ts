@@ -34,7 +34,7 @@ import {
   type Work,
 } from '../../task/index.ts'
 import type { RunRequest } from '../control/views/task-view.ts'
-import type { RoleChecker } from '../roles/rights.ts'
+import type { RoleChecker } from '../roles/role-checker.ts'
 import { TaskArrayDriver } from './array-members.ts'
 import { followDependency, listAwaitedTasks } from './dependencies.ts'
 import { EndedTasks } from './ended-tasks.ts'

@@ -1,5 +1,5 @@
 import type { CodedError, Logger, PeerId } from '../../base/index.ts'
-import type { RoleGuard } from '../roles/rights.ts'
+import type { RoleGuard } from '../roles/role-checker.ts'
 import { ROLE_TABLE } from '../roles/role-table.ts'
 import type { Transport } from './ports.ts'
 

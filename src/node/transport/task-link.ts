@@ -8,7 +8,7 @@
 
 import type { CodedError, Logger, PeerId, Reason } from '../../base/index.ts'
 import { decodeTaskMessage, encodeTaskMessage, type TaskMessage } from '../../task/index.ts'
-import { ALLOW_ALL_ROLE_GUARD, type RoleGuard } from '../roles/rights.ts'
+import { ALLOW_ALL_ROLE_GUARD, type RoleGuard } from '../roles/role-checker.ts'
 import { ROLE_TABLE } from '../roles/role-table.ts'
 import { DialOnDemandQueue, ON_DEMAND_DIAL_TIMEOUT_MS } from './demand-queue.ts'
 import type { Scheduler, Transport } from './ports.ts'

@@ -1,5 +1,5 @@
 /**
- * Allocates this machine's GPUs, cores and memory (`reservation-line.ts`). The queue has two kinds of entries. An offer waits briefly, so that
+ * Allocates this machine's GPUs, cores and memory (`reservation-queue.ts`). The queue has two kinds of entries. An offer waits briefly, so that
  * the next array member starts as soon as one ends. A *claim* holds a place for a task that waits at its submitter for any length of
  * time; the submitter renews the claim and is notified when it may offer the task.
  */
@@ -36,7 +36,7 @@ import {
   ReservationQueue,
   type ReservationRequest,
   type ReservationTicket,
-} from './reservation-line.ts'
+} from './reservation-queue.ts'
 import type { TaskGpuAllocator } from './worker-context.ts'
 
 /** Memory is polled, also that of GPUs, because no event signals that other programs have freed some. */

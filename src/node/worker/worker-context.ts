@@ -39,8 +39,8 @@ import type { NodeConfig } from '../config/index.ts'
 import type { EventRecorder } from '../events/event-sources.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
 import type { TaskMessageChannel } from '../transport/task-link.ts'
-import type { WorkerRankRegistry } from './group-seats.ts'
 import type { OfferJournal } from './offer-journal.ts'
+import type { WorkerRankRegistry } from './rank-registry.ts'
 import type { AttemptStep, StepInit } from './steps/step.ts'
 
 /** Runs commands: the guardian, or its replacement in a simulation. */

@@ -7,7 +7,7 @@ import { type CliCall, type CliResult, DemoNode } from '../../../bootstrap/testb
 import manifest from '../../../package.json' with { type: 'json' }
 import { type CliDeps, type CliIo, main } from '../../../src/cli/index.ts'
 import { createProcessIo } from '../../../src/cli/io.ts'
-import { forwardStdinAsStream } from '../../../src/cli/passed-input.ts'
+import { forwardStdinAsStream } from '../../../src/cli/stdin-forwarder.ts'
 import { FEATURES } from '../../../src/features/index.ts'
 import { createControlClient } from '../../../src/node/control/index.ts'
 

@@ -6,7 +6,7 @@ import {
   PullProgress,
   parseContainerStartError,
   parsePullError,
-} from '../../../src/exec/containers/engine-output.ts'
+} from '../../../src/exec/containers/pull-progress.ts'
 
 function linesOf(pieces: readonly string[]) {
   const progress = new PullProgress()

@@ -4,10 +4,10 @@ import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { parsePathMount } from '../../../src/base/values/index.ts'
 import { buildCreateArguments, createContainer } from '../../../src/exec/containers/arguments.ts'
-import { parseContainerStartError, parseImageInspection } from '../../../src/exec/containers/engine-output.ts'
 import { chooseGpuEngine } from '../../../src/exec/containers/gpu-engine.ts'
 import { formatImageUserWarning, resolveImageUser } from '../../../src/exec/containers/image-user.ts'
 import { checkNamedPaths } from '../../../src/exec/containers/named-paths.ts'
+import { parseContainerStartError, parseImageInspection } from '../../../src/exec/containers/pull-progress.ts'
 import {
   applyImageEntrypoint,
   formatSetupOrderWarning,

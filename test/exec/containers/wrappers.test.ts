@@ -8,7 +8,7 @@ import {
   engineWrappersFolder,
   TaskStartedContainers,
   writeEngineWrapperScripts,
-} from '../../../src/exec/containers/wrappers.ts'
+} from '../../../src/exec/containers/task-started-containers.ts'
 
 const MARKS = ['--env=POPULI_EXECUTION_ID', '--env=POPULI_EXECUTION_OWNER']
 const added = (verb: string) => ['--label=populi.execution=abc-7-1', `--label=populi.verb=${verb}`, ...MARKS]

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { type BootMs, encode, LIMITS, type PeerId, unixMs } from '../../../src/base/index.ts'
-import { TwoWayPeerProber } from '../../../src/features/doctor/node/call-backs.ts'
+import { TwoWayPeerProber } from '../../../src/features/doctor/node/peer-prober.ts'
 import type { MemberView } from '../../../src/membership/index.ts'
 
 const BOX = 'box' as PeerId

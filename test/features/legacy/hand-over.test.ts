@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import { bootMs, type ExecutionId } from '../../../src/base/index.ts'
 import type { ExecutionSpec } from '../../../src/exec/index.ts'
-import { LegacyExecution } from '../../../src/features/legacy/node/hand-over.ts'
+import { LegacyExecution } from '../../../src/features/legacy/node/legacy-execution.ts'
 import {
   buildLegacyWorkerEnv,
   LegacyExecutor,

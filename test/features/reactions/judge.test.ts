@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { RuleEvaluator, replayRuleEvents } from '../../../src/features/reactions/node/judge.ts'
+import { RuleEvaluator, replayRuleEvents } from '../../../src/features/reactions/node/rule-evaluator.ts'
 import { formatRuleOrderReason, type RuleEvent } from '../../../src/features/reactions/node/rule-event.ts'
 import { event, MINUTE, rulesOf } from './support.ts'
 

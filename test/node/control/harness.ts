@@ -10,7 +10,7 @@ import { AuditRecorder } from '../../../src/node/audit/audit.ts'
 import { ControlDispatcher } from '../../../src/node/control/control.ts'
 import { ControlServer } from '../../../src/node/control/control-server.ts'
 import type { RunRequest } from '../../../src/node/control/index.ts'
-import { ALLOW_ALL_ROLE_GUARD } from '../../../src/node/roles/rights.ts'
+import { ALLOW_ALL_ROLE_GUARD } from '../../../src/node/roles/role-checker.ts'
 import { DESK, FakeControl } from './fake-control.ts'
 
 export const REQUEST: RunRequest = {

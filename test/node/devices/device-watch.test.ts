@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest'
 import { bootMs, LIMITS, nodeId, silentLogger } from '../../../src/base/index.ts'
 import type { DriverSample, GpuPowerState, SampledGpu } from '../../../src/gpu/index.ts'
-import { type DeviceDriver, GpuDriverMonitor } from '../../../src/node/devices/device-watch.ts'
+import { type DeviceDriver, GpuDriverMonitor } from '../../../src/node/devices/gpu-driver-monitor.ts'
 import {
   ALL_DEVICES_PLACEHOLDER,
   buildWithheldRecordFields,

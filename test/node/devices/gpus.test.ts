@@ -7,7 +7,7 @@ import { type LeaseId, nodeId, type PeerId, type Resources, silentLogger } from 
 import type { ProcessOwner } from '../../../src/exec/index.ts'
 import type { CudaFailure, SampledGpu } from '../../../src/gpu/index.ts'
 import type { GpuWithholdFinding } from '../../../src/node/devices/device-findings.ts'
-import { GpuManager } from '../../../src/node/devices/gpus.ts'
+import { GpuManager } from '../../../src/node/devices/gpu-manager.ts'
 import type { WithheldDevice } from '../../../src/node/devices/withheld-devices.ts'
 import type { NewEvent } from '../../../src/node/events/node-events.ts'
 import { executionIdOf } from '../../../src/node/worker/execution-spec.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { nodeId } from '../../../src/base/index.ts'
 import type { TailnetMachine } from '../../../src/net/tailscale/index.ts'
-import { matchTailnetMachines } from '../../../src/node/members/member-search.ts'
+import { matchTailnetMachines } from '../../../src/node/members/address-discovery.ts'
 
 const machine = (hostName: string, host: number, more: Partial<TailnetMachine> = {}): TailnetMachine => ({
   hostName,

@@ -16,7 +16,7 @@ import { LegacyOrderSubjects } from '../../../src/node/members/legacy-subjects.t
 import { MemberRegistry } from '../../../src/node/members/member-registry.ts'
 import { OrdersDriver } from '../../../src/node/members/orders-driver.ts'
 import { AdminOrderSync } from '../../../src/node/members/orders-exchange.ts'
-import { ALLOW_ALL_ROLE_GUARD } from '../../../src/node/roles/rights.ts'
+import { ALLOW_ALL_ROLE_GUARD } from '../../../src/node/roles/role-checker.ts'
 import { NOW, order } from '../../membership/order-support.ts'
 import { peer } from '../../membership/support.ts'
 import { standInKeys } from '../support/order-keys.ts'

@@ -22,7 +22,7 @@ import { encodeOrderStatement, type OrderStatement } from '../../../src/membersh
 import { PROTOCOLS } from '../../../src/net/protocols.ts'
 import { PROPOSE_COMMANDS_RPC } from '../../../src/node/authority/authority-protocol.ts'
 import { Rpc } from '../../../src/node/peers/rpc.ts'
-import { RoleChecker } from '../../../src/node/roles/rights.ts'
+import { RoleChecker } from '../../../src/node/roles/role-checker.ts'
 import { ROLE_TABLE } from '../../../src/node/roles/role-table.ts'
 import { createRoleCheckedTransport } from '../../../src/node/transport/guarded-transport.ts'
 import { TaskMessageChannel } from '../../../src/node/transport/task-link.ts'

@@ -1,7 +1,7 @@
 /** A mesh of machines with several roles: each can do its own work, and has no part in the rest. */
 import { afterEach, expect, it } from 'vitest'
 import type { Identity } from '../../../src/node/identity/index.ts'
-import { ExpulsionCommands } from '../../../src/node/mesh/expelling.ts'
+import { ExpulsionCommands } from '../../../src/node/mesh/expulsion-commands.ts'
 import type { Submission } from '../../../src/node/submitter/submission.ts'
 import { abbreviatePeerId } from '../../../src/node/worker/reservations.ts'
 import { peerOf, TEST_CONFIG, VirtualMesh } from '../support/virtual-mesh.ts'

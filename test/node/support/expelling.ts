@@ -1,6 +1,6 @@
 import type { ExpulsionView } from '../../../src/node/control/views/expulsion-view.ts'
 import type { Identity } from '../../../src/node/identity/index.ts'
-import { ExpulsionCommands } from '../../../src/node/mesh/expelling.ts'
+import { ExpulsionCommands } from '../../../src/node/mesh/expulsion-commands.ts'
 import { TEST_CONFIG, type VirtualMesh } from './virtual-mesh.ts'
 
 /** Waits in virtual time for what a node does. @throws its error */

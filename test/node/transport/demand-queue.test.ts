@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import { LIMITS, type PeerId } from '../../../src/base/index.ts'
 import { DialOnDemandQueue } from '../../../src/node/transport/demand-queue.ts'
-import { listRequiredRaftPeers } from '../../../src/node/transport/link-wishes.ts'
 import type { PeerEvent, SendResult, Transport } from '../../../src/node/transport/ports.ts'
+import { listRequiredRaftPeers } from '../../../src/node/transport/required-connections.ts'
 import { VirtualTime } from '../support/virtual-time.ts'
 
 const PEER = 'peer' as PeerId

@@ -17,7 +17,7 @@ import {
 } from '../../../src/base/index.ts'
 import { type Execution, type ExecutionDeadline, GuardianClient } from '../../../src/exec/index.ts'
 import { NvidiaClient } from '../../../src/gpu/index.ts'
-import { GpuDriverMonitor } from '../../../src/node/devices/device-watch.ts'
+import { GpuDriverMonitor } from '../../../src/node/devices/gpu-driver-monitor.ts'
 import type { NewEvent } from '../../../src/node/events/node-events.ts'
 import { SystemScheduler } from '../../../src/node/transport/ports.ts'
 import { GpuReleaseExecutor } from '../../../src/node/worker/proven-executor.ts'

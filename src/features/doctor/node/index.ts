@@ -23,10 +23,10 @@ import type {
   MachineDiagnostics,
   PeerDiagnostics,
 } from '../spec.ts'
-import { localMacAddresses, TwoWayPeerProber } from './call-backs.ts'
 import { findFirewall } from './firewall.ts'
-import { MtuBlackHoleMonitor } from './long-messages.ts'
+import { MtuBlackHoleMonitor } from './mtu-monitor.ts'
 import { inspectLocalMachine } from './own-machine.ts'
+import { localMacAddresses, TwoWayPeerProber } from './peer-prober.ts'
 import { findIdleGpuTask, listQueueProblems } from './queue-problems.ts'
 
 export function create(host: Host): FeatureParts<typeof DOCTOR_CALLS> {

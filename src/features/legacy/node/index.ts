@@ -20,8 +20,8 @@ import { ROLE_TABLE } from '../../../node/roles/index.ts'
 import { findClientUid } from '../../../os/index.ts'
 import type { FallbackPolicy } from '../../../task/index.ts'
 import type { LEGACY_CALLS } from '../spec.ts'
-import type { LegacyExecutionDeps } from './hand-over.ts'
 import { HubImport } from './hub-import.ts'
+import type { LegacyExecutionDeps } from './legacy-execution.ts'
 import {
   buildLegacyWorkerEnv,
   hasMissedHeartbeats,

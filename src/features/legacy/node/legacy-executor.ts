@@ -1,5 +1,5 @@
 /**
- * Runs commands locally, but hands over those that target a legacy worker (`hand-over.ts`). If that worker is lost, the retry runs
+ * Runs commands locally, but hands over those that target a legacy worker (`legacy-execution.ts`). If that worker is lost, the retry runs
  * locally, provided that the user allowed it.
  */
 
@@ -7,7 +7,7 @@ import type { Execution, ExecutionSpec, OutputReader } from '../../../exec/index
 import type { FullNodeConfig } from '../../../node/config/index.ts'
 import type { Executor } from '../../../node/index.ts'
 import type { FallbackPolicy } from '../../../task/index.ts'
-import { LegacyExecution, type LegacyExecutionDeps, type LegacyWorker } from './hand-over.ts'
+import { LegacyExecution, type LegacyExecutionDeps, type LegacyWorker } from './legacy-execution.ts'
 
 /** The environment variable that names a task's legacy worker. The environment is used because only the executor reads it. */
 const VARIABLE = 'POPULI_OLD_WORKER'

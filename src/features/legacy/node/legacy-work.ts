@@ -14,8 +14,8 @@ import {
 } from '../../../contract/index.ts'
 import type { StoredMessage } from '../../../http/index.ts'
 import type { StopTimer } from '../../../node/index.ts'
-import { OrchestratorTaskRun, type OrchestratorTaskRunInit } from './legacy-item.ts'
 import { parseMessagePayload } from './legacy-messages.ts'
+import { OrchestratorTaskRun, type OrchestratorTaskRunInit } from './orchestrator-task-run.ts'
 
 /** Legacy workers poll every five seconds. A poll here costs no message, because the inbox is in the local replica. */
 const POLL_MS = 500

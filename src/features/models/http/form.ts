@@ -3,8 +3,8 @@
 import { setImmediate } from 'node:timers/promises'
 import { invalidInput, KiB, LIMITS, limitExceeded, MiB } from '../../../base/index.ts'
 import { formatValueForError } from '../../../base/values/index.ts'
-import type { ByteRange } from './body-fields.ts'
 import type { Body } from './call.ts'
+import type { ByteRange } from './json-scanner.ts'
 
 /** A valid multipart boundary: printable ASCII without quotes or backslashes, so it is safe in a header. RFC 2046 allows 70 characters. */
 export const FORM_BOUNDARY_PATTERN: RegExp = /^[ !#-[\]-~]{1,200}$/

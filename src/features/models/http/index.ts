@@ -2,8 +2,7 @@
  * The HTTP layer for model servers and their clients, in OpenAI's and ollama's dialects. It does not decide which server answers. A node
  * loads this folder only when models are switched on.
  */
-export { ModelProxy, type ModelService } from './address.ts'
-export { parseBoundedBody, parseSmallJson } from './body-fields.ts'
+
 export {
   type Body,
   countBodyBytes,
@@ -26,10 +25,12 @@ export {
   waitForDrain,
 } from './call.ts'
 export { FORM_BOUNDARY_PATTERN } from './form.ts'
+export { parseBoundedBody, parseSmallJson } from './json-scanner.ts'
 export { type ListedModel, unknownModelError } from './lists.ts'
+export { ModelProxy, type ModelService } from './model-proxy.ts'
 export { findFreeLoopbackPort, ModelServerClient } from './model-server.ts'
 export { type ParsedModelRequest, parseModelRequest, replaceModelInBody } from './question.ts'
-export type { ProxyResponseWriter } from './reply.ts'
+export type { ProxyResponseWriter } from './response-writer.ts'
 export {
   fetchServerInventory,
   type ModelServerInventory,

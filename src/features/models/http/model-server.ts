@@ -5,7 +5,6 @@ import type { Agent, ClientRequest, IncomingMessage } from 'node:http'
 import { type AddressInfo, createServer } from 'node:net'
 import { CodedError, LIMITS, tryOrUndefined } from '../../../base/index.ts'
 import { splitHostPort } from '../../../base/values/index.ts'
-import { JsonStructureScanner, parseSmallJson } from './body-fields.ts'
 import {
   type Body,
   countBodyBytes,
@@ -17,6 +16,7 @@ import {
   RequestCancellation,
 } from './call.ts'
 import { buildFormContentType } from './form.ts'
+import { JsonStructureScanner, parseSmallJson } from './json-scanner.ts'
 
 const http = process.getBuiltinModule('node:http')
 

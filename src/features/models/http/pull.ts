@@ -4,7 +4,7 @@ import { CodedError } from '../../../base/index.ts'
 import type { RequestCancellation } from './call.ts'
 import type { ListedModel } from './lists.ts'
 import type { ParsedModelRequest } from './question.ts'
-import type { ProxyResponseWriter } from './reply.ts'
+import type { ProxyResponseWriter } from './response-writer.ts'
 
 interface PullRequest {
   readonly question: ParsedModelRequest

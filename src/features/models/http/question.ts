@@ -2,7 +2,6 @@
 import { crc32 } from 'node:zlib'
 import { invalidInput, LIMITS } from '../../../base/index.ts'
 import { formatValueForError } from '../../../base/values/index.ts'
-import { type BodyField, type ByteRange, findBodyFields, parseSmallJson } from './body-fields.ts'
 import {
   type Body,
   isMediaPath,
@@ -12,6 +11,7 @@ import {
   mayOmitModel,
 } from './call.ts'
 import { findFormModelRange, replaceModelInForm } from './form.ts'
+import { type BodyField, type ByteRange, findBodyFields, parseSmallJson } from './json-scanner.ts'
 
 export interface ParsedModelRequest extends ModelCall {
   readonly body: Buffer

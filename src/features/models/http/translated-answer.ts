@@ -7,8 +7,8 @@ import {
   findServerErrorText,
   type TranslatedOllamaRequest,
 } from '../core/ollama/index.ts'
-import { JsonStructureScanner, parseSmallJson } from './body-fields.ts'
 import type { ModelResponseSink } from './call.ts'
+import { JsonStructureScanner, parseSmallJson } from './json-scanner.ts'
 
 /** Passes the JSON of each part to the translator, and returns the text for the client. */
 interface Splitter {

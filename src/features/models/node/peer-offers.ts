@@ -7,7 +7,7 @@ import { type PeerId, toCodedError } from '../../../base/index.ts'
 import type { Candidate } from '../../../placement/index.ts'
 import type { ModelsContext } from './context.ts'
 import { LIST_MODELS, type ModelOffer } from './messages.ts'
-import { WakeableNodeModelStore } from './sleeper-offers.ts'
+import { WakeableNodeModelStore } from './wakeable-node-models.ts'
 
 const FETCH_MS = 2000
 /** Request counts from other machines are ignored when they are older than this. */

@@ -27,7 +27,7 @@ import {
 } from './catalogue.ts'
 import type { ModelsContext } from './context.ts'
 import type { LocalModelServers } from './own-models.ts'
-import { RemoteModelClient } from './peer-calls.ts'
+import { RemoteModelClient } from './remote-model-client.ts'
 import {
   isLoadedOrStarting,
   isStartedByNode,

@@ -8,8 +8,8 @@ import type { ModelsView, ModelView } from '../spec.ts'
 import { formatServerObjections, MeshModelCatalogue, type RankedModelServer } from './catalogue.ts'
 import type { ModelsContext } from './context.ts'
 import { LocalModelServers } from './own-models.ts'
+import { PeerModelRequestHandler } from './peer-request-handler.ts'
 import { Router } from './router.ts'
-import { PeerModelRequestHandler } from './served-calls.ts'
 
 /** How often the model lists of wakeable machines are checked. Only a changed list causes network traffic. */
 const WAKEABLE_POLL_MS = 5000

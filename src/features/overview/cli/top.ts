@@ -17,7 +17,7 @@ export function addTop(cli: Cli, program: Command): void {
       const view = await cli.clientOf(OVERVIEW_CALLS).overview()
       const isLive = once !== true && !json && io.stdout.isTerminal && io.env['TERM'] !== 'dumb'
       if (isLive && (io.isStdinTerminal || io.terminal.streams.length > 0)) {
-        const { InteractiveTopScreen } = await import('./live.ts')
+        const { InteractiveTopScreen } = await import('./top-screen.ts')
         return new InteractiveTopScreen(cli, view).run()
       }
       // Imported lazily, so that other commands start faster.

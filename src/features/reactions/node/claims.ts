@@ -9,7 +9,7 @@ import type { Clock, PeerId } from '../../../base/index.ts'
 import { type Scheduler, sleep } from '../../../node/index.ts'
 import { peerRequest, type Rpc } from '../../../node/peers/index.ts'
 import { SUBMITTING_ROLES } from '../../../node/roles/index.ts'
-import { setBoundedEntry } from './memory.ts'
+import { setBoundedEntry } from './outcome-tally.ts'
 import { SHORT_HASH_CHARS } from './rule.ts'
 
 const ANSWER_MS_MAX = 2000

@@ -5,8 +5,8 @@ import { CodedError, describeFileError, LIMITS } from '../../../base/index.ts'
 import { choiceKind, Refused, textKind, type ValueKind } from '../../../base/values/index.ts'
 import type { TomlFile } from '../../../node/config/index.ts'
 import { readTextFile } from '../../../node/text-files/index.ts'
-import { ENTRY_COMMAND_KIND, RULE_OR_CHANNEL_NAME_KIND, TomlTableReader } from './entry.ts'
 import type { NotificationChannel } from './rule.ts'
+import { ENTRY_COMMAND_KIND, RULE_OR_CHANNEL_NAME_KIND, TomlTableReader } from './toml-table-reader.ts'
 
 const KEYS = {
   ntfy: ['url', 'urlFile', 'topic', 'topicFile', 'tokenFile'],

@@ -13,10 +13,9 @@ import {
   type ValueKind,
 } from '../../../base/values/index.ts'
 import type { TomlFile } from '../../../node/config/index.ts'
-import { ENTRY_COMMAND_KIND, RULE_OR_CHANNEL_NAME_KIND, TomlTableReader } from './entry.ts'
-import { matchesRuleFilter } from './judge.ts'
 import { readChannels } from './read-channels.ts'
 import { hashValues, type NotificationChannel, type Rule, type RuleAction, type RuleSet } from './rule.ts'
+import { matchesRuleFilter } from './rule-evaluator.ts'
 import {
   END_EVENTS_BY_FAULT,
   RELAYED_EVENT_TYPES,
@@ -24,6 +23,7 @@ import {
   SERVER_EVENTS,
   TASK_END_EVENTS,
 } from './rule-event.ts'
+import { ENTRY_COMMAND_KIND, RULE_OR_CHANNEL_NAME_KIND, TomlTableReader } from './toml-table-reader.ts'
 
 const KEYS = [
   'name',

@@ -22,11 +22,11 @@ import {
   type RuleReplayView,
 } from '../spec.ts'
 import { NO_DESKTOP_WARNING } from './deliver.ts'
-import { matchesRuleFilter, replayRuleEvents } from './judge.ts'
 import type { ReactionEngine, ReactionEngineInit } from './reactions.ts'
 import { readChannels } from './read-channels.ts'
 import { listUnknownReasonWarnings, readRules } from './read-rules.ts'
 import { hashValues } from './rule.ts'
+import { matchesRuleFilter, replayRuleEvents } from './rule-evaluator.ts'
 import { describeRule, describeRuleEvent } from './wording.ts'
 
 const ANSWER_MS_MAX = 3000

@@ -5,8 +5,8 @@ import { type Logger, toCodedError } from '../../../base/index.ts'
 import { fromJson, type Scheduler, type StopTimer, toJson } from '../../../node/index.ts'
 import type { MetaStore } from '../../../store/index.ts'
 import { grantedEventClaimsSchema } from './claims.ts'
-import { ruleEvaluatorStateSchema } from './judge.ts'
 import { notificationSchema } from './outbox.ts'
+import { ruleEvaluatorStateSchema } from './rule-evaluator.ts'
 
 const KEY = 'reactions'
 /** The delay of `saveLater`. It batches writes, because every task can change the state. */

@@ -8,7 +8,7 @@ import type { ModelsContext } from '../../../../src/features/models/node/context
 import { LocalModelServers } from '../../../../src/features/models/node/own-models.ts'
 import type { ModelsConfig } from '../../../../src/features/models/settings.ts'
 import type { DeviceProcess } from '../../../../src/gpu/index.ts'
-import { GpuManager } from '../../../../src/node/devices/gpus.ts'
+import { GpuManager } from '../../../../src/node/devices/gpu-manager.ts'
 import type { OfferRecord } from '../../../../src/task/index.ts'
 import { played, ready } from '../../../node/devices/fake-sample.ts'
 import { VirtualTime } from '../../../node/support/virtual-time.ts'

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { collectGarbage, encode, MiB } from '../../../../src/base/index.ts'
 import type { RequestCancellation } from '../../../../src/features/models/http/index.ts'
 import { ModelRequestStream } from '../../../../src/features/models/node/call-stream.ts'
-import { PeerModelRequestHandler } from '../../../../src/features/models/node/served-calls.ts'
+import { PeerModelRequestHandler } from '../../../../src/features/models/node/peer-request-handler.ts'
 
 it('a stream that is kept for the next request does not keep the last body in memory', async () => {
   const context = {

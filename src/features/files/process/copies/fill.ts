@@ -52,7 +52,7 @@ import {
 import { setFolderTimes } from '../folder-times.ts'
 import type { SyncedWorkspace, TransferSource } from '../operations.ts'
 import type { MtimeChooser } from '../transfer/file-writer.ts'
-import { Greeting } from '../transfer/opening.ts'
+import { Greeting } from '../transfer/greeting.ts'
 import { applyChanges } from '../transfer/pull.ts'
 import { type FilesOperationContext, IncomingTreeTransfer } from '../transfer/transfer.ts'
 import type { TransferredTreeRecord } from '../transfer/tree-record.ts'

@@ -28,7 +28,7 @@ import {
 } from '../disk.ts'
 import type { FilesOpRequest, FilesOpResult } from '../operations.ts'
 import { hashedName } from '../transfer/blocks.ts'
-import { Greeting } from '../transfer/opening.ts'
+import { Greeting } from '../transfer/greeting.ts'
 import { type FilesOperationContext, IncomingTreeTransfer } from '../transfer/transfer.ts'
 import { fileEntry, sizeOf } from '../walk.ts'
 import type { CopyBaselines } from './copy-baselines.ts'

@@ -7,7 +7,7 @@ import { type Entry, haveSameStamps, isAtOrBelow, isFile, STATE_FOLDER_NAME } fr
 import { removeTree, statIfExists, staysInsideFolder, toReadError } from '../disk.ts'
 import type { FilesOpRequest, SyncedWorkspace, WorkspaceSyncRequest } from '../operations.ts'
 import { copyTree } from '../transfer/copy.ts'
-import type { Greeting } from '../transfer/opening.ts'
+import type { Greeting } from '../transfer/greeting.ts'
 import type { FilesOperationContext } from '../transfer/transfer.ts'
 import type { TransferredTreeRecord } from '../transfer/tree-record.ts'
 import type { StoredFileTree } from '../tree-manifests.ts'

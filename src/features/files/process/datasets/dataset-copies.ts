@@ -44,7 +44,7 @@ import {
 } from '../disk.ts'
 import type { FilesOpRequest, FilesOpResult } from '../operations.ts'
 import { requireDistinctNames } from '../transfer/disk-features.ts'
-import { Greeting } from '../transfer/opening.ts'
+import { Greeting } from '../transfer/greeting.ts'
 import { prepareFolder } from '../transfer/pull.ts'
 import { type FilesOperationContext, IncomingTreeTransfer } from '../transfer/transfer.ts'
 import { TransferredTreeRecord } from '../transfer/tree-record.ts'

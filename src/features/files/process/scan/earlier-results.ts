@@ -9,7 +9,7 @@ import {
   type UploadExclusionReason,
 } from '../../core/index.ts'
 import { isUneditedResult, type PlacedResultsByPath, withWorkerFileStamps } from '../store/placed-results.ts'
-import type { LeftOutPath } from './left-out.ts'
+import type { LeftOutPath } from './excluded-paths.ts'
 
 interface Candidate {
   readonly size: number

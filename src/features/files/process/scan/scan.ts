@@ -29,9 +29,9 @@ import {
 import { statIfExists, toReadError, withWorkingDirectory } from '../disk.ts'
 import { fileEntry, folderEntry, linkEntry, toPortableLinkTarget, walk } from '../walk.ts'
 import { EarlierResults } from './earlier-results.ts'
+import { ExcludedPathCollector, type LeftOutPath } from './excluded-paths.ts'
 import type { GitView } from './git-view.ts'
 import { ignoreFilesIn, readAncestorIgnoreFiles } from './ignore-files.ts'
-import { ExcludedPathCollector, type LeftOutPath } from './left-out.ts'
 import { isOrdinaryRepository } from './linked-repository.ts'
 
 interface ScanOptions {

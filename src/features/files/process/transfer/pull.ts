@@ -14,7 +14,7 @@ import { makeWritable, removeTree, setOwnMtime, systemErrorCode, wrapWriteErrors
 import type { TransferSource } from '../operations.ts'
 import { walk } from '../walk.ts'
 import { requireDistinctNames, splitUnsupportedLinks, withLocalEntryNames } from './disk-features.ts'
-import { Greeting } from './opening.ts'
+import { Greeting } from './greeting.ts'
 import type { DownloadStagingArea } from './staging.ts'
 import {
   type FilesOperationContext,

@@ -13,7 +13,7 @@ import {
 } from './blocks.ts'
 import { ByteReader } from './byte-reader.ts'
 import { AdaptiveCompressor } from './compression.ts'
-import { replyToHello, type ToldTree } from './opening.ts'
+import { replyToHello, type ToldTree } from './greeting.ts'
 import type { ServedTree, TreeSource } from './served-tree.ts'
 import {
   encodeTransferMessage,

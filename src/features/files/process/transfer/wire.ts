@@ -3,7 +3,7 @@
  *
  *   receiver                              source
  *   hello   the tree that it has     ──►
- *                                    ◄──  tree    the manifest, unless the receiver has it; or `delta` (`opening.ts`)
+ *                                    ◄──  tree    the manifest, unless the receiver has it; or `delta` (`greeting.ts`)
  *   wanted  files, and which of them ──►
  *           have an older version
  *   tags of the blocks of those,

@@ -1,10 +1,10 @@
 /** Translates an ollama API request for an OpenAI-compatible server, or rejects it if it uses unsupported features. */
 import { z } from 'zod'
 import { CodedError, invalidInput } from '../../../../base/index.ts'
+import { EmbeddingsTranslator } from './embeddings-translator.ts'
 import { messageSchema, type OllamaMessage, passthroughObjectSchema, toOpenAiMessages } from './messages.ts'
 import { buildLoadOrUnloadAnswer, TextAnswerTranslator } from './text-answer.ts'
 import type { AnswerTiming, AnswerTranslator } from './translator.ts'
-import { EmbeddingsTranslator } from './vectors-answer.ts'
 
 interface Target {
   /** The model as the client has named it. */

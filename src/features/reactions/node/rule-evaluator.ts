@@ -5,7 +5,7 @@
 
 import { z } from 'zod'
 import { LIMITS, traitsOfView } from '../../../base/index.ts'
-import { setBoundedEntry, timestampEntriesSchema } from './memory.ts'
+import { setBoundedEntry, timestampEntriesSchema } from './outcome-tally.ts'
 import type { Rule } from './rule.ts'
 import {
   buildEventDedupKey,

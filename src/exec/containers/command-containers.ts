@@ -7,7 +7,7 @@ import { findProgram } from '../find-program.ts'
 import type { RunCommand } from '../protocol.ts'
 import type { EngineCliRunner } from './engine.ts'
 import { gateMountSuffix, removeContainerGate } from './places.ts'
-import type { TaskStartedContainers } from './wrappers.ts'
+import type { TaskStartedContainers } from './task-started-containers.ts'
 
 /** The containers of one command: the container it runs in, or those that it starts itself. */
 export class CommandContainers {

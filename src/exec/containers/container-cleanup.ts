@@ -7,7 +7,6 @@ import { LIMITS, type Logger, tryOrUndefined } from '../../base/index.ts'
 import { syncPath } from '../../os/index.ts'
 import type { TaskMountPath } from '../execution.ts'
 import { type ContainerEngine, ENGINE_NAMES, type EngineCliRunner } from './engine.ts'
-import { extractEngineError } from './engine-output.ts'
 import {
   containerStateFolder,
   containersFolder,
@@ -15,6 +14,7 @@ import {
   NODE_CONTAINER_LABEL,
   removeContainerGate,
 } from './places.ts'
+import { extractEngineError } from './pull-progress.ts'
 
 const recordSchema = z.object({
   engine: z.object({ name: z.enum(ENGINE_NAMES), path: z.string() }),

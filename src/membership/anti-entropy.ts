@@ -14,8 +14,8 @@
  */
 import { LIMITS, type PeerId } from '../base/index.ts'
 import { Timer } from './agenda.ts'
-import type { HeartbeatPublisher } from './beacon.ts'
 import type { MembershipContext } from './context.ts'
+import type { HeartbeatPublisher } from './heartbeat-publisher.ts'
 import { generationOf, isPlausibleIncarnation } from './incarnation.ts'
 import { type Member, supersedesMemberStatus } from './member.ts'
 import { syncIntervalMs } from './options.ts'

@@ -4,8 +4,8 @@
  */
 import type { ServerResponse } from 'node:http'
 import { type CodedError, LIMITS } from '../../../base/index.ts'
-import { parseSmallJson } from './body-fields.ts'
 import { isOllamaPath, type ModelResponseSink, waitForDrain } from './call.ts'
+import { parseSmallJson } from './json-scanner.ts'
 
 const EVENTS = 'text/event-stream'
 const LINES = 'application/x-ndjson'

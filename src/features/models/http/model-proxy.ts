@@ -26,7 +26,7 @@ import {
 } from './lists.ts'
 import { type PullHandler, refusePull } from './pull.ts'
 import { type ParsedModelRequest, parseModelRequest } from './question.ts'
-import { ProxyResponseWriter } from './reply.ts'
+import { ProxyResponseWriter } from './response-writer.ts'
 
 export interface ModelService {
   /** Lists all models, or only the models that match `model`, which may end in `@machine`. */

@@ -14,11 +14,11 @@ import type { CoreClient } from '../../../node/control/index.ts'
 import type { AuditRecorder } from '../../../node/index.ts'
 import type { EventDedupeClaim } from './claims.ts'
 import { buildEventEnv, type NotificationMessage } from './deliver.ts'
-import { RULE_OUTCOMES, type RuleEvaluation } from './judge.ts'
-import { OutcomeTally } from './memory.ts'
 import type { Notification } from './outbox.ts'
+import { OutcomeTally } from './outcome-tally.ts'
 import { redactRuleEvent } from './relay.ts'
 import { type Argv, hashValues, type NotificationChannel, type RuleAction, type RuleSet } from './rule.ts'
+import { RULE_OUTCOMES, type RuleEvaluation } from './rule-evaluator.ts'
 import {
   buildEventDedupKey,
   formatRuleOrderReason,
