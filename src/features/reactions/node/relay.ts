@@ -42,6 +42,7 @@ const PUBLIC_DETAILS = [
   'uuid',
   'silentSubmitter',
   'arrayIndex',
+  'taskKind',
   'members',
   'incomplete',
   'starts',
