@@ -11,7 +11,7 @@ export interface TaskTraits {
   readonly isInRecap: boolean
   /** Whether its end fires rules. */
   readonly notifies: boolean
-  /** What happens to its files after a cancel. After any other end they are downloaded. */
+  /** Whether its files are downloaded after a cancel. After any other end they are downloaded. */
   readonly filesAfterCancel: 'kept' | 'downloaded'
   /** Its command starts again whenever it ends, so nothing waits for its end. */
   readonly isEndless: boolean
@@ -63,7 +63,7 @@ export const CAUSED_BY_VARIABLE = 'POPULI_CAUSED_BY'
 /** Marks a self-test. Unlike a field of the request, a variable passes through nodes of any version. */
 export const SELF_TEST_ENV = { POPULI_SELF_TEST: '1' } as const
 
-/** What a list says about a task. Nodes before version 0.6 name no kind. */
+/** The fields of a task view that tell its kind. Nodes before version 0.6 name no kind. */
 interface ListedFacts {
   readonly kind?: string | undefined
   readonly argv?: readonly string[]

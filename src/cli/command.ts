@@ -228,8 +228,8 @@ export interface CliFeature extends SettingsContributor, TaskOptionsProvider {
   wake?(cli: Cli, node: string): Promise<void>
   /** `populi explain` with an argument that is not a task id. @returns whether the feature has handled it. */
   explain?(cli: Cli, name: string): Promise<boolean>
-  /** `populi status`: what has happened to tasks in the last `sinceMs`. Empty if nothing has. */
-  renderRecap?(cli: Cli, status: StatusView, sinceMs: number): Promise<string>
+  /** `populi status`: what has happened to tasks in the last `sinceMs`, or else in the last day. Empty if nothing has. */
+  renderRecap?(cli: Cli, status: StatusView, sinceMs: number | undefined): Promise<string>
   /** `populi task` and `populi wait`: the last lines of a task that has failed. Empty for other tasks. */
   renderErrorOutput?(cli: Cli, task: TaskView): Promise<string>
   /** `populi task --made`: the task that has made a file, the path that the file had then, and the task's variables. */
@@ -261,8 +261,8 @@ export async function findFeatureNeed(cli: Cli, task: TaskView): Promise<string 
 /** An array of a sweep, or the retry of one member. */
 export interface SweepPart {
   readonly task: TaskView
-  /** It has not completed, but all that it lacks has a later run. */
-  readonly isRepeated: boolean
-  /** Its members that have a later run: their numbers, and whether that run has ended badly too. */
-  readonly rerun: readonly { readonly index: number; readonly hasFailed: boolean }[]
+  /** The numbers of its members that have not completed. */
+  readonly incomplete: readonly number[]
+  /** Those of them that have no later run. */
+  readonly open: readonly number[]
 }

@@ -5,23 +5,26 @@ import type { TaskView } from '../node/control/index.ts'
 import type { Cli, SweepPart } from './command.ts'
 import { isOlderNode } from './older-node.ts'
 
-/** @returns nothing for a task that is no array, or that has no retries. */
+/** @returns nothing for a task that is no array. */
 export async function listSweepParts(cli: Cli, task: TaskView): Promise<readonly SweepPart[]> {
   if (task.array === undefined || (await isOlderNode(cli, '0.6'))) return []
-  const parts = (await cli.features.find((one) => one.listSweepParts)?.listSweepParts?.(cli, task)) ?? []
-  return parts.length > 1 || parts[0]?.task.taskId !== task.taskId ? parts : []
+  return (await cli.features.find((one) => one.listSweepParts)?.listSweepParts?.(cli, task)) ?? []
 }
 
-/** @param id the task that `typed` has selected. */
+/** @param id the task that `typed` has selected. @returns nothing unless `typed` names an array with retries. */
 export async function listNamedParts(cli: Cli, typed: string, id: TaskId): Promise<readonly SweepPart[]> {
   if (id.startsWith(typed)) return []
   // The command itself reports a task that cannot be reached.
   const task = await cli.client.task(id).catch(() => undefined)
-  return task === undefined ? [] : listSweepParts(cli, task)
+  const parts = task === undefined ? [] : await listSweepParts(cli, task)
+  return parts.every((part) => part.task.taskId === id) ? [] : parts
 }
 
 export const isUnfinished = ({ task }: SweepPart): boolean => task.endedUnixMs === undefined
 
+/** Whether it has ended without success, but all that it lacks has a later run. */
+export const isRepeated = (part: SweepPart): boolean =>
+  !isUnfinished(part) && part.incomplete.length > 0 && part.open.length === 0
+
 /** Whether it has ended with a failure that no later run has taken up. */
-export const isOpenFailure = (part: SweepPart): boolean =>
-  !isUnfinished(part) && part.task.state !== 'completed' && !part.isRepeated
+export const isOpenFailure = (part: SweepPart): boolean => !isUnfinished(part) && part.open.length > 0

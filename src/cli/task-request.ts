@@ -31,7 +31,7 @@ import {
   deadlineOptionParser,
   repeatableOptionParser,
 } from './options.ts'
-import { listNamedParts } from './sweep-parts.ts'
+import { isRepeated, listNamedParts } from './sweep-parts.ts'
 import { type EnvAndSecretOptions, pickNonSecretVariables } from './variable-options.ts'
 
 /** The parsed task flags. Only the flags that CLI code reads directly are declared here. */
@@ -158,10 +158,9 @@ export async function resolveDependencies(cli: Cli, typed: Dependencies = []): P
     const id = await cli.task(one.typed)
     const parts = await listNamedParts(cli, one.typed, id)
     const known = parts.filter(({ task }) => task.source !== 'history' || task.taskId === id)
-    for (const { task, isRepeated } of known.length > 0
-      ? known
-      : [{ task: { taskId: id }, isRepeated: false }])
-      after.set(task.taskId, (one.anyEnd || isRepeated) && after.get(task.taskId) !== false)
+    const ends = known.map((part) => [part.task.taskId, one.anyEnd || isRepeated(part)] as const)
+    for (const [taskId, anyEnd] of ends.length > 0 ? ends : [[id, one.anyEnd] as const])
+      after.set(taskId, anyEnd && after.get(taskId) !== false)
   }
   return after.size === 0 ? undefined : Array.from(after, ([taskId, anyEnd]) => ({ taskId, anyEnd }))
 }

@@ -66,17 +66,16 @@ describe.skipIf(compiler === undefined)('3 real nodes', () => {
     await user.type(
       'populi run --files --on attic --name z --grid a=1,2 --grid b=10,64 -- sh train.sh {a} {b}',
     )
-    await user.does('populi wait -q $(populi retry --failed z --grid b=20)')
-    await user.does('populi wait -q $(populi retry z --grid b=10 --grid a=2,3)')
+    await user.type(`populi wait -q $(populi retry 'z[2]')`)
+    await user.does('populi retry --failed z --grid b=20; populi wait -q z')
+    await user.does('populi retry z --grid b=10 --grid a=2,3; populi wait -q z')
     const { tasks } = JSON.parse(await user.out('populi best z --json'))
     expect(tasks.map(({ name, value }: { name: string; value?: number }) => `${name} ${value}`)).toEqual([
       'z[1] 11',
       'z[3] 12',
-      'z[7] 13',
-      'z[5] 21',
-      'z[6] 22',
-      'z[2] null',
-      'z[4] null',
+      'z[5] 13',
+      'z[2] 21',
+      'z[4] 22',
     ])
   })
 

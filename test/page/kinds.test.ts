@@ -1,5 +1,5 @@
 /** Every kind of task against everything that selects, lists or counts tasks. All are typed on laptop, and wait for a gate. */
-import { BareAgent } from '../features/mcp/clients.ts'
+
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -8,6 +8,7 @@ import type { TaskKind } from '../../src/base/index.ts'
 import type { TaskView } from '../../src/node/control/index.ts'
 import { TestMesh } from '../e2e/support/mesh.ts'
 import { UserShell } from '../e2e/support/user-shell.ts'
+import { BareAgent } from '../features/mcp/clients.ts'
 import { Receiver } from '../features/reactions/support.ts'
 import { region, shows, withChromium } from './support/tabs.ts'
 
@@ -112,7 +113,9 @@ test('lists and counts have the listed kinds, and a request or JSON has all', as
   expect(kindsIn(await user.out('populi tasks'))).toEqual(kindsWith('tasks'))
   expect(kindsIn(await attic.cli(['tasks', '--mesh']))).toEqual(kindsWith('mesh'))
   expect(kindsIn(await attic.cli(['top']))).toEqual(kindsWith('top'))
-  expect(kindsIn(await user.out(`populi __complete -- "populi --data-dir ${mesh.get('laptop').dataDir} logs "`))).toEqual(kindsWith('completion'))
+  expect(
+    kindsIn(await user.out(`populi __complete -- "populi --data-dir ${mesh.get('laptop').dataDir} logs "`)),
+  ).toEqual(kindsWith('completion'))
   expect(await user.out('populi status')).toContain(`${kindsWith('count').length} unfinished`)
   for (const words of ['--all', '--json', '--mesh --json'])
     expect(kindsIn(await user.out(`populi tasks ${words}`))).toEqual(Object.keys(KINDS))
@@ -139,6 +142,9 @@ test('--all, the recap and rules take their kinds', async () => {
   expect((await user.type('populi wait --all')).code).not.toBe(2)
   await expect.poll(async () => (await list('--state running')).map(({ kind }) => kind)).toEqual(['server'])
   expect(kindsIn(await user.out('populi status --since 1h'))).toEqual(kindsWith('recap'))
+  const status = () => user.out(`script -qec 'populi status' /dev/null`)
+  expect(await status()).toContain('a-job on attic')
+  expect(await status()).toMatch(/^(?!.*a-job on attic).*a-job.*as shown before/s)
   await user.does('populi run --name final --on attic -- true')
   const told = () => phone.posts.map(({ body }) => body.text).join('\n')
   await expect.poll(told).toContain('final')

@@ -76,7 +76,9 @@ test('3 machines: the first screen of status tells the night, the page does belo
   await type('cancel', 'render')
   await printed('finetune')
   await laptop.call(['run', '--', 'sh', '-c', 'exit 1'])
-  await expect.poll(() => type('status'), { timeout: 30_000, interval: 500 }).toContain('files --get')
+  await expect
+    .poll(() => type('status', '--since', '24h'), { timeout: 30_000, interval: 500 })
+    .toContain('files --get')
 
   const texts = [
     await type('status'),

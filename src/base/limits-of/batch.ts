@@ -68,6 +68,8 @@ export const BATCH_LIMITS = {
   preparationAwaitedMs: 5000,
   /** Combinations of `--grid`. More are refused with `limit.exceeded`. */
   gridMembersMax: 100_000,
+  /** Ranges of member numbers that the view of an array lists. Beyond them, the name of a sweep means only its newest array. */
+  listedRangesMax: 1024,
   /** Folders for which a submitter caches the workers that have a copy. */
   locatedFoldersMax: 4096,
   /** Shares whose last turn a worker remembers. An older one counts as new. */

@@ -3,13 +3,13 @@ import type { Command } from 'commander'
 import { type Notice, notice, present, type TaskId, toCodedError, tryOrUndefined } from '../../base/index.ts'
 import type { TaskView } from '../../node/control/index.ts'
 import { refuseConflictingOptions } from '../array-options.ts'
-import { addCommand, type Cli, findFeatureNeed, VERBOSE_OPTION } from '../command.ts'
+import { addCommand, type Cli, findFeatureNeed, type SweepPart, VERBOSE_OPTION } from '../command.ts'
 import { checkNodeSupportsOptions } from '../older-node.ts'
 import { listFileNotices, listUploadNotices } from '../render/file-notices.ts'
 import { findWaitingResults, formatDownloadSummary } from '../render/files.ts'
 import { formatKeeperNote } from '../render/task.ts'
 import { type RetryFlags, readRetryChanges, type TypedChanges } from '../retry-options.ts'
-import { isOpenFailure, listNamedParts, listSweepParts } from '../sweep-parts.ts'
+import { isOpenFailure, isUnfinished, listSweepParts } from '../sweep-parts.ts'
 import { addTaskFlags } from '../task-request.ts'
 import { collectRetrySecrets } from '../variable-options.ts'
 
@@ -36,19 +36,9 @@ export function addRetryCommand(cli: Cli, program: Command): void {
         '0.3',
       )
       const named = await cli.task(id, force)
-      const failures = onlyFailed ? (await listNamedParts(cli, id, named)).filter(isOpenFailure) : []
-      for (const { task, rerun } of failures)
-        await retry(cli, command, id, task.taskId, {
-          ...options,
-          argv,
-          skips: rerun.map(({ index }) => index),
-        })
-      if (failures.length === 0)
-        await retry(cli, command, id, named, {
-          ...options,
-          argv,
-          skips: onlyFailed ? await listRetriedMembers(cli, named) : [],
-        })
+      const targets = onlyFailed ? await listFailures(cli, id, named, options) : [{ task: named }]
+      for (const { task, ...chosen } of targets)
+        await retry(cli, command, id, task, { ...options, argv, ...chosen })
     },
   })
     .argument('<id>', 'id or name of a task or array that has ended or still waits, or `last`')
@@ -71,20 +61,17 @@ async function retry(
   command: Command,
   id: string,
   task: TaskId,
-  options: RetryOptions & { readonly argv: readonly string[]; readonly skips: readonly number[] },
+  options: RetryOptions & { readonly argv: readonly string[]; readonly members?: readonly number[] },
 ): Promise<void> {
-  const { failed: onlyFailed = false, force, argv, skips } = options
+  const { failed: onlyFailed = false, force, argv, members } = options
   const typed = await readRetryChanges(cli, command, task, options, argv)
   if (options.sameCode) return await repeatWithSameCode(cli, task, options, typed)
   refuseConflictingOptions('--failed', onlyFailed ? { '--array': options.array, '--each': options.each } : {})
   const secrets = await collectRetrySecrets(cli, task, options, undefined, typed)
   if (force === true) await giveUp(cli, task)
   const begunUnixMs = cli.io.now()
-  const request = { onlyFailed, replacesWaiting: true, ...secrets }
-  const changes =
-    skips.length > 0 || (onlyFailed && typed.changes)
-      ? { ...NO_CHANGES, ...typed.changes, skips }
-      : typed.changes
+  const request = { onlyFailed: onlyFailed && !members, replacesWaiting: true, ...secrets }
+  const changes = members ? { ...NO_CHANGES, ...typed.changes, members } : typed.changes
   const again = await (changes
     ? cli.client.retryChanged(task, { ...request, changes })
     : cli.client.retry(task, request))
@@ -135,10 +122,31 @@ async function retry(
 
 const NO_CHANGES = { cwd: undefined, env: {}, on: undefined, timeoutMs: undefined }
 
-/** The members whose later run has completed, or has not ended. */
-async function listRetriedMembers(cli: Cli, id: TaskId): Promise<readonly number[]> {
-  const own = (await listSweepParts(cli, await cli.client.task(id))).find(({ task }) => task.taskId === id)
-  return own?.rerun.flatMap(({ index, hasFailed }) => (hasFailed ? [] : index)) ?? []
+/** The tasks that `--failed` repeats, with the numbers of their members unless these are simply those that have not completed. */
+async function listFailures(
+  cli: Cli,
+  typed: string,
+  id: TaskId,
+  { grid }: RetryOptions,
+): Promise<readonly { readonly task: TaskId; readonly members?: readonly number[] }[]> {
+  const parts = await listSweepParts(cli, await cli.client.task(id))
+  const failures = parts.filter(isOpenFailure)
+  const open = new Set(failures.flatMap((part) => part.open))
+  const choose = ({ task, incomplete }: SweepPart, members: readonly number[]) =>
+    task.array && (grid || members.length < incomplete.length)
+      ? { task: task.taskId, members }
+      : { task: task.taskId }
+  if (!id.startsWith(typed) && failures.length > 0)
+    // Only the newest array has the values of all members.
+    return grid ? [{ task: id, members: [...open] }] : failures.map((part) => choose(part, part.open))
+  const own = parts.find(({ task }) => task.taskId === id)
+  if (own === undefined || isUnfinished(own) || own.incomplete.length === 0) return [{ task: id }]
+  return [
+    choose(
+      own,
+      own.incomplete.filter((index) => open.has(index)),
+    ),
+  ]
 }
 
 async function repeatWithSameCode(

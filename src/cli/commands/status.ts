@@ -11,7 +11,7 @@ import { duration, formatNodeClockSkews } from '../render/time.ts'
 
 const SINCE_MS_MAX = 90 * DAY_MS
 /** These are for debugging, or the same in each call. */
-const WIDE_FIELDS = ['peer', 'scope', 'learners', 'log', 'remote', 'http', 'data']
+const WIDE_FIELDS = ['peer', 'scope', 'up', 'learners', 'log', 'remote', 'http', 'data']
 
 export function addStatusCommand(cli: Cli, program: Command): void {
   addCommand<{ wide?: boolean; since?: number }>(cli, program, 'status', {
@@ -25,7 +25,7 @@ export function addStatusCommand(cli: Cli, program: Command): void {
       const status = await cli.client.status()
       const hasRecap = !cli.json && (cli.io.stdout.isTerminal || since !== undefined)
       const recaps = hasRecap
-        ? await Promise.all(cli.features.map((one) => one.renderRecap?.(cli, status, since ?? DAY_MS)))
+        ? await Promise.all(cli.features.map((one) => one.renderRecap?.(cli, status, since)))
         : []
       await cli.answer(status, () => recaps.join('') + renderStatus(cli, status, cli.showsInternals(wide)))
     },
@@ -37,7 +37,7 @@ export function addStatusCommand(cli: Cli, program: Command): void {
     )
     .option(
       '--wide',
-      'also show ids, votes, the replicated log, lending, addresses and the data directory, as in a pipe',
+      'also show ids, the version, votes, the replicated log, lending, addresses and the data directory, as in a pipe',
     )
 }
 

@@ -9,7 +9,7 @@ import { nameTask } from '../notice-printer.ts'
 import { listFileNotices } from '../render/file-notices.ts'
 import { formatTaskEndSentence, formatUnreachableWorker, listTaskNotices } from '../render/task.ts'
 import { listRepeatedStarts } from '../repeated-starts.ts'
-import { isOpenFailure, isUnfinished, listNamedParts, listSweepParts } from '../sweep-parts.ts'
+import { isOpenFailure, isRepeated, isUnfinished, listNamedParts, listSweepParts } from '../sweep-parts.ts'
 import {
   addEndedTaskSelection,
   addTaskSelection,
@@ -66,7 +66,7 @@ async function warnOfEarlierFailures(
   const names: string[] = []
   for (const task of failed.filter(({ attached, taskId }) => !attached && !counted.has(taskId))) {
     const parts = await listSweepParts(cli, task).catch(() => [])
-    if (!parts.some((part) => part.task.taskId === task.taskId && part.isRepeated))
+    if (!parts.some((part) => part.task.taskId === task.taskId && isRepeated(part)))
       names.push(task.name ?? task.taskId)
   }
   await cli.notices.print(notice('task.earlier_failures', { tasks: names.reverse(), hours: RECENT_HOURS }))

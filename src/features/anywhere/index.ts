@@ -22,4 +22,11 @@ export const anywhereFeature = defineFeature({
 })
 
 export type { TaskLookupService } from './node/index.ts'
-export { hasTakenEffect, listRetries, readMemberLabel, readSweep } from './sweep.ts'
+export {
+  hasTakenEffect,
+  listRetries,
+  listSweepTasks,
+  readMemberLabel,
+  readSweep,
+  splitSweep,
+} from './sweep.ts'

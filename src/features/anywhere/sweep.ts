@@ -1,7 +1,7 @@
 /** A sweep is an array with its retries, and has the newest run of each member (ADR 0130). */
 
 import { includesTask, LIMITS, MINUTE_MS, rangesOfTask, unixMs } from '../../base/index.ts'
-import { formatGridValues } from '../../base/values/index.ts'
+import { expandRanges, formatGridValues } from '../../base/values/index.ts'
 import type { SweepPart } from '../../cli/index.ts'
 import type {
   Client,
@@ -11,6 +11,7 @@ import type {
   TaskView,
   UnqueriedNode,
 } from '../../node/control/index.ts'
+import { arrayMemberPosition } from '../../task/index.ts'
 import type { ANYWHERE_CALLS } from './spec.ts'
 
 type Control = Pick<CoreClient, 'task'> & Pick<Client<typeof ANYWHERE_CALLS>, 'searchTasks'>
@@ -20,8 +21,6 @@ interface Sweep {
   readonly tasks: readonly TaskView[]
   /** The members that exist so far, in the order of the first array. */
   readonly members: readonly TaskView[]
-  /** Each run that a later one has superseded, with the newest run of its member. */
-  readonly superseded: readonly (readonly [TaskView, TaskView])[]
   /** The machines that have some of the members, and cannot be asked. */
   readonly unasked: readonly UnqueriedNode[]
 }
@@ -36,8 +35,10 @@ export const hasTakenEffect = ({ state, node, array }: TaskView): boolean =>
 /** The number in a name such as `sweep[3]`, or the machine for `--everywhere`. */
 export const readMemberLabel = ({ name = '' }: TaskView): string | undefined => /\[([^[]*)\]$/.exec(name)?.[1]
 
-/** @param array any array of the sweep. */
-export async function readSweep(control: Control, array: TaskView): Promise<Sweep> {
+const hasEndedBadly = ({ state }: TaskView): boolean => state === 'failed' || state === 'cancelled'
+
+/** @param array any array of the sweep. @returns the first array, and then all retries, the oldest first. */
+export async function listSweepTasks(control: Control, array: TaskView): Promise<readonly TaskView[]> {
   const first = await findFirstArray(control, array)
   const retries = await listRetries(
     control,
@@ -48,16 +49,19 @@ export async function readSweep(control: Control, array: TaskView): Promise<Swee
   for (const parent of family.values())
     for (const one of retries)
       if (one.retryOf && includesTask(rangesOfTask(parent), one.retryOf)) family.set(one.taskId, one)
-  const tasks = [
+  return [
     first,
     ...[...family.values()].slice(1).sort((one, other) => one.createdUnixMs - other.createdUnixMs),
   ]
-  const [newest, keys, unasked] = [
-    new Map<string, TaskView>(),
-    new Map<string, string>(),
-    [] as UnqueriedNode[],
-  ]
-  const runs: TaskView[] = []
+}
+
+/** @param array any array of the sweep. */
+export async function readSweep(control: Control, array: TaskView): Promise<Sweep> {
+  const tasks = await listSweepTasks(control, array)
+  const newest = new Map<string, TaskView>()
+  /** The key in `newest` of each run, and of each number. */
+  const [keys, numbered] = [new Map<string, string>(), new Map<string | undefined, string>()]
+  const unasked: UnqueriedNode[] = []
   for (const task of tasks) {
     const page =
       task.array && (await searchAll(control, { partOf: task.taskId, mesh: task.submitter !== undefined }))
@@ -65,51 +69,51 @@ export async function readSweep(control: Control, array: TaskView): Promise<Swee
     for (const run of page?.tasks.toSorted((one, other) => Number(one.taskId) - Number(other.taskId)) ?? [
       task,
     ]) {
+      const label = readMemberLabel(run)
       const key =
-        keys.get(run.retryOf ?? '') ??
-        (run.values ? formatGridValues(run.values) : (readMemberLabel(run) ?? run.taskId))
+        keys.get(run.retryOf ?? '') ?? (run.values ? formatGridValues(run.values) : (label ?? run.taskId))
       // A grid may have the same values twice.
-      const own = page && newest.get(key)?.partOf === task.taskId ? `${key} ${readMemberLabel(run)}` : key
+      const own = page && newest.get(key)?.partOf === task.taskId ? `${key} ${label}` : key
       keys.set(run.taskId, own)
-      runs.push(run)
-      if (run.reason !== 'replaced' && (hasTakenEffect(run) || !newest.has(own))) newest.set(own, run)
+      const before = newest.get(own)
+      const isVoid = !hasTakenEffect(run) || (run.state === 'cancelled' && before?.state === 'completed')
+      if (run.reason === 'replaced' || (isVoid && before)) continue
+      // `retry --failed --grid` gives a failed member other values.
+      const earlier = (page && numbered.get(label)) ?? own
+      if (earlier !== own && hasEndedBadly(newest.get(earlier) ?? run)) newest.delete(earlier)
+      numbered.set(label, own)
+      newest.set(own, run)
     }
   }
-  const superseded = runs.flatMap((run) => {
-    const last = newest.get(keys.get(run.taskId) ?? '')
-    return last === undefined || last === run ? [] : [[run, last] as const]
-  })
-  return { tasks, members: [...newest.values()], superseded, unasked }
+  return { tasks, members: [...newest.values()], unasked }
 }
 
-const hasEndedBadly = ({ state }: TaskView): boolean => state === 'failed' || state === 'cancelled'
-
-export function splitSweep({ tasks, superseded, unasked }: Sweep): SweepPart[] {
-  if (unasked.length > 0) return []
-  const byPart = Map.groupBy(superseded, ([{ partOf, taskId }]) =>
-    tasks.some((one) => one.taskId === taskId) ? taskId : partOf,
-  )
-  const counted = tasks.filter((task, at) => task.reason !== 'replaced' && (at === 0 || hasTakenEffect(task)))
-  return counted.map((task, at) => {
-    const pairs = byPart.get(task.taskId) ?? []
-    const { size = 1, completed = 0, failed = 1, unfinished = 0 } = task.array ?? {}
-    const arrays = counted
-      .slice(at + 1)
-      .flatMap(({ array, retryOf }) => (retryOf === task.taskId && array) || [])
-    // Members are made one by one, so a later array may have runs that do not exist yet, and this one may lack some.
-    const isCovered =
-      (size > completed + failed + unfinished ||
-        arrays.some((one) => one.size > one.completed + one.failed)) &&
-      arrays.some((one) => one.size >= size - completed)
-    const repeated = pairs.filter(([run]) => hasEndedBadly(run)).length
-    return {
-      task,
-      isRepeated: hasEndedBadly(task) && (isCovered || repeated >= size - completed),
-      rerun: pairs
-        .map(([run, last]) => ({ index: Number(readMemberLabel(run)), hasFailed: hasEndedBadly(last) }))
-        .filter(({ index }) => Number.isInteger(index)),
-    }
-  })
+/** Tells by the numbers of the members what each task of a sweep still lacks. @returns nothing if an array does not list them. */
+export function splitSweep(tasks: readonly TaskView[]): SweepPart[] {
+  if (tasks.some(({ array, numbers }) => array && !numbers)) return []
+  const numbersOf = new Map<string, readonly number[]>()
+  for (const { taskId, numbers, retryOf = taskId } of tasks) {
+    const whole = tasks.find((one) => includesTask(rangesOfTask(one), retryOf))
+    const position = whole?.array ? arrayMemberPosition(whole.taskId, retryOf) : 0
+    const repeated = numbersOf.get(whole?.taskId ?? '')?.slice(position, position + 1)
+    numbersOf.set(taskId, numbers ? expandRanges(numbers.all) : (repeated ?? []))
+  }
+  const later = new Set<number>()
+  return tasks
+    .filter((task, at) => task.reason !== 'replaced' && (at === 0 || hasTakenEffect(task)))
+    .reverse()
+    .map((task) => {
+      const { taskId, array, numbers } = task
+      const all = numbersOf.get(taskId) ?? []
+      const made = array ? array.completed + array.failed + array.unfinished : 0
+      const incomplete = hasEndedBadly(task)
+        ? [...expandRanges(numbers?.failed ?? []), ...all.slice(made)]
+        : []
+      const open = incomplete.filter((index) => !later.has(index))
+      for (const index of all) later.add(index)
+      return { task, incomplete, open }
+    })
+    .reverse()
 }
 
 /** The local list knows what a task at an older keeper repeats, and the keeper's what other machines have retried. */

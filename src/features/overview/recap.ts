@@ -1,6 +1,14 @@
 /** The recap: which tasks failed, began again or completed while the user was away, and which results wait elsewhere (ADR 0108). */
 
-import { includesTask, LIMITS, type NodeId, rangesOfTask, traitsOfView, unixMs } from '../../base/index.ts'
+import {
+  includesTask,
+  LIMITS,
+  type NodeId,
+  quoteForShell,
+  rangesOfTask,
+  traitsOfView,
+  unixMs,
+} from '../../base/index.ts'
 import {
   ago,
   findWaitingResults,
@@ -57,8 +65,12 @@ export async function collectRecap(
       .filter((task) => hasFailure(task) && !retries.some(({ retryOf }) => retryOf === task.taskId))
       .map((task) => withSweep(control, task, retries)),
   )
+  const sweeps = new Map(
+    unrepaired.flat().flatMap((one) => one.sweep?.map(({ taskId }) => [taskId, one] as const) ?? []),
+  )
+  const distinct = new Set(unrepaired.flat().map((one) => sweeps.get(one.taskId) ?? one))
   // A schedule that fails every minute takes one entry.
-  const failed = [...Map.groupBy(unrepaired.flat(), ({ schedule, taskId }) => schedule ?? taskId).values()]
+  const failed = [...Map.groupBy(distinct, ({ schedule, taskId }) => schedule ?? taskId).values()]
   const restarted = tasks.filter(
     ({ restarts, state }) =>
       restarts !== undefined && restarts.atUnixMs >= sinceUnixMs && state !== 'cancelled',
@@ -91,7 +103,10 @@ export async function collectRecap(
   ]
 }
 
-type FailedTask = TaskView & { readonly failedRuns?: readonly TaskView[] }
+type FailedTask = TaskView & {
+  readonly failedRuns?: readonly TaskView[]
+  readonly sweep?: readonly TaskView[]
+}
 
 /** An array with retries counts the newest run of each member of its sweep. @returns nothing if none of them has failed. */
 async function withSweep(
@@ -112,7 +127,7 @@ async function withSweep(
     failed: failedRuns.length,
     completed: size - failedRuns.length - unmade,
   }
-  return failedRuns.length + unmade === 0 ? [] : [{ ...task, array, failedRuns }]
+  return failedRuns.length + unmade === 0 ? [] : [{ ...task, array, failedRuns, sweep: sweep.tasks }]
 }
 
 const keepLastViews = (tasks: readonly TaskView[]): readonly TaskView[] => [
@@ -170,12 +185,15 @@ async function describeFailure(
   return {
     kind: 'failed',
     taskId,
+    name: nameOfTask(task),
     ...(task.schedule && { schedule: task.schedule }),
     text: `${nameOfTask(task)}${node ? ` on ${node}` : ''}, ${when}: ${how}${often}`,
     errorLine: cause?.trim(),
     commands: [
       cause === undefined ? `task ${taskId}` : `logs ${printer}`,
-      ...(canRetry ? [`retry --failed ${taskId}`] : []),
+      ...(canRetry
+        ? [`retry --failed ${task.sweep && task.name ? quoteForShell([task.name]) : taskId}`]
+        : []),
     ],
   }
 }
@@ -199,6 +217,7 @@ function describeRestart(task: TaskView, nowUnixMs: number): RecapEntry {
   return {
     kind: 'restarted',
     taskId,
+    name: nameOfTask(task),
     text: `${nameOfTask(task)} (${state}), ${when}${why}`,
     commands: [`task ${taskId}`],
   }

@@ -101,6 +101,7 @@ function chooseEnvironment(
 }
 
 type ArrayRequest = NonNullable<RunRequest['array']>
+type List = Pick<ArrayRequest, 'columns'> & { readonly lines: readonly string[] }
 
 const usesName = ({ argv, env }: Pick<RunRequest, 'argv' | 'env'>, name: string): boolean =>
   [...argv, ...Object.values(env)].some((word) => usesGridName(word, name))
@@ -112,7 +113,7 @@ function combineArrays(
   refuse: (why: string) => CodedError,
 ): RunRequest['array'] {
   const { array: old } = request
-  const { array: typed = {}, skips } = changes
+  const { array: typed = {}, members } = changes
   const given = Object.fromEntries(Object.entries(typed).filter(([, value]) => value !== undefined))
   if (old === undefined) {
     if (typed.indices === undefined && Object.keys(given).length > 0)
@@ -121,26 +122,29 @@ function combineArrays(
       throw refuse('it is one member, and --grid adds combinations to a whole sweep')
     return typed.indices && { ...given, indices: typed.indices }
   }
-  const skipped = new Set(skips)
-  const chosen = expandRanges(typed.lines ? old.indices : (typed.indices ?? old.indices)).filter(
-    (index) => !skipped.has(index),
-  )
+  const chosen = members ?? expandRanges(typed.indices ?? old.indices)
   if (chosen.length === 0) throw refuse('its failed members were retried already')
   const { atOnce, maxFailures } = old
   if (typed.machines) return { atOnce, maxFailures, indices: [], ...given }
   if (typed.lines) {
-    const from = skips ? chosen.flatMap((index) => old.lines?.[index - 1] ?? []) : old.lines
-    const list = completeGrid(
-      { ...typed, lines: typed.lines },
-      { ...old, lines: from },
-      {
-        argv: changes.argv ?? request.argv,
-        env: { ...request.env, ...changes.env },
-      },
+    const command = { argv: changes.argv ?? request.argv, env: { ...request.env, ...changes.env } }
+    const complete = (lines: readonly string[] | undefined): List =>
+      completeGrid({ ...typed, lines: typed.lines ?? [] }, { ...old, lines }, command)
+    const { columns, lines } = complete(
+      members?.flatMap((index) => old.lines?.[index - 1] ?? []) ?? old.lines,
     )
-    const continues =
-      !request.replaces && `${list.columns}` === `${old.columns}` && typed.maxArgs === old.maxArgs
-    return { atOnce, maxFailures, ...given, ...list, ...numberLines(list.lines, continues ? old.lines : []) }
+    const continues = !request.replaces && `${columns}` === `${old.columns}` && typed.maxArgs === old.maxArgs
+    const known = continues ? [...(old.lines ?? [])] : []
+    // A failed member is corrected with the first of the new values, and keeps its number.
+    const corrected = (continues && members?.filter((index) => index >= 1 && index <= known.length)) || []
+    for (const index of corrected) known[index - 1] = complete(known.slice(index - 1, index)).lines[0] ?? ''
+    const done = new Set(corrected.map((index) => known[index - 1]))
+    const added = numberLines(
+      lines.filter((line) => !done.has(line)),
+      known,
+    )
+    const indices = collapseToRanges([...corrected, ...added.indices])
+    return { atOnce, maxFailures, ...given, columns, lines: added.lines, indices }
   }
   const { length } = old.lines ?? old.machines ?? {}
   if (length !== undefined && chosen.some((index) => index < 1 || index > length))
@@ -150,10 +154,10 @@ function combineArrays(
 
 /** Gives a typed grid the old values of the other names that the command uses. @throws CodedError `limit.exceeded` */
 function completeGrid(
-  typed: Pick<ArrayRequest, 'columns'> & { readonly lines: readonly string[] },
+  typed: List,
   { columns: oldNames = [], lines: oldLines = [] }: ArrayRequest,
   command: Pick<RunRequest, 'argv' | 'env'>,
-): Pick<ArrayRequest, 'columns'> & { readonly lines: readonly string[] } {
+): List {
   const { columns: names, lines } = typed
   if (names === undefined) return { lines }
   const others = oldNames.filter((name) => !names.includes(name) && usesName(command, name))
@@ -176,12 +180,12 @@ function completeGrid(
 /** A line keeps its old number, and a new one gets the next, because commands name their results by it. */
 function numberLines(
   typed: readonly string[],
-  old: readonly string[] = [],
-): Pick<ArrayRequest, 'lines' | 'indices'> {
+  old: readonly string[],
+): { readonly lines: readonly string[]; readonly indices: readonly number[] } {
   const lines = [...old]
   const free = Map.groupBy([...old.keys()].reverse(), (at) => old[at])
   const indices = typed.map((line) => (free.get(line)?.pop() ?? lines.push(line) - 1) + 1)
-  return { lines, indices: collapseToRanges(indices.sort((one, other) => one - other)) }
+  return { lines, indices }
 }
 
 /** A new command is written like that of the array, also for one member. That member then keeps only the values that it uses. */

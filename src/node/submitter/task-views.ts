@@ -1,4 +1,4 @@
-import { isEndless, pickLauncherFields, serverKeyOf } from '../../base/index.ts'
+import { isEndless, LIMITS, pickLauncherFields, serverKeyOf } from '../../base/index.ts'
 import { readGridValues } from '../../base/values/index.ts'
 import {
   attemptLabel,
@@ -43,6 +43,10 @@ export function buildTaskView(record: TaskRecord): TaskView {
     ...(record.successor && { successor: record.successor }),
     ...(record.retryOf && { retryOf: record.retryOf }),
     ...(array && { array: countArrayMembersByState(array) }),
+    ...(array &&
+      array.indices.length + array.failed.length <= LIMITS.listedRangesMax && {
+        numbers: { all: array.indices, failed: array.failed },
+      }),
     ...(record.schedule && { schedule: record.schedule.name }),
     ...(record.model && { model: record.model }),
     ...(secrets && { secrets }),

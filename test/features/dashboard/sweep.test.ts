@@ -3,7 +3,7 @@ import { LIMITS, taskId, unixMs } from '../../../src/base/index.ts'
 import { createMetricCaches } from '../../../src/features/dashboard/node/metric-cache.ts'
 import { PAGE_CONTROL_CALLS } from '../../../src/features/dashboard/node/page-calls.ts'
 import { collectSweepTable } from '../../../src/features/dashboard/node/sweep-table.ts'
-import { readRetries } from '../../../src/features/dashboard/node/task-retries.ts'
+import { listUnretriedMembers, readRetries } from '../../../src/features/dashboard/node/task-retries.ts'
 import { dropOutliers } from '../../../src/features/dashboard/page/later/scale.ts'
 import { sortByCell } from '../../../src/features/dashboard/page/later/sweep-order.ts'
 import { readTaskFailure } from '../../../src/features/overview/index.ts'
@@ -19,7 +19,18 @@ const FIRST = taskId('1000')
 function buildSweep(states: readonly TaskDetailView['state'][], readMs = 0) {
   const failed = states.filter((state) => state === 'failed').length
   const counts = { size: states.length, completed: states.length - failed, failed, unfinished: 0 }
-  const array: TaskDetailView = { ...DETAIL, taskId: FIRST, name: 'g', array: counts }
+  const numbers = {
+    all: [[1, states.length] as const],
+    failed: states.flatMap((state, at) => (state === 'failed' ? [[at + 1, at + 1] as const] : [])),
+  }
+  const array: TaskDetailView = {
+    ...DETAIL,
+    taskId: FIRST,
+    name: 'g',
+    array: counts,
+    numbers,
+    state: failed ? 'failed' : DETAIL.state,
+  }
   const members = states.map(
     (state, at): TaskDetailView => ({
       ...DETAIL,
@@ -87,8 +98,8 @@ test('of two failed members one is retried: only the other is left to retry', as
   expect(await readRetries(control, array)).toMatchObject({
     retries: { newest: '2000', hasUnretried: true },
     failedRuns: [{ name: 'g[1]' }],
-    skips: [2],
   })
+  expect(await listUnretriedMembers(control, array)).toEqual([1])
 })
 
 test('a task that has waited shows the time that it ran', () => {

@@ -3,7 +3,7 @@ import { awaitBestEffort, type Cli, type SweepPart } from '../../../cli/index.ts
 import { CORE_CALLS, type TaskView } from '../../../node/control/index.ts'
 import { formatUnqueriedNodes, nameOfTask } from '../listing.ts'
 import { ANYWHERE_CALLS, isFullTaskId } from '../spec.ts'
-import { readSweep, splitSweep } from '../sweep.ts'
+import { listSweepTasks, splitSweep } from '../sweep.ts'
 
 /** Ignores the error from an older node (not restarted since an update), which supports only full task ids. */
 export function ignoreUnknownCallError(thrown: unknown): undefined {
@@ -53,4 +53,4 @@ export async function listRunningMeshTasks(cli: Cli): Promise<readonly TaskView[
 }
 
 export const listSweepParts = async (cli: Cli, array: TaskView): Promise<readonly SweepPart[]> =>
-  splitSweep(await readSweep(cli.clientOf({ ...CORE_CALLS, ...ANYWHERE_CALLS }), array))
+  splitSweep(await listSweepTasks(cli.clientOf({ ...CORE_CALLS, ...ANYWHERE_CALLS }), array))

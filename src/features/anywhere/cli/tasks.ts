@@ -29,10 +29,10 @@ import { ignoreUnknownCallError } from './find-task.ts'
 
 /** The default number of ended tasks to list, chosen to fit on a screen. */
 const ENDED_LISTED = 20
-/** The default limit with `--all` or `--state`. It exceeds the task journal's capacity, so the whole journal is listed. */
+/** The default limit with `--all`, `--state` or `--since`. It exceeds the task journal's capacity, so the whole journal is listed. */
 const MANY_LISTED = 1000
 export const ENDED_STATES: readonly TaskState[] = ['completed', 'failed', 'cancelled']
-/** What the steps of placement mean to a person. */
+/** Plain words for the steps of placement. */
 const PLAIN_STATES: Partial<Record<TaskState, string>> = {
   placing: 'queued',
   leasing: 'starting',
@@ -68,7 +68,10 @@ export function addTasksCommand(cli: Cli, program: Command): void {
   })
     .argument('[words...]', 'list only tasks whose name or command contains all of these')
     .option('--mesh', 'list the tasks of all machines')
-    .option('--all', `list up to ${MANY_LISTED} tasks that have ended, and ssh connections too`)
+    .option(
+      '--all',
+      `list up to ${MANY_LISTED} tasks that have ended, and ssh connections and replaced tasks too`,
+    )
     .option(
       '--state <state>',
       `list only tasks in this state (${TASK_STATES.join(', ')}); can be repeated`,
@@ -92,7 +95,7 @@ export function addTasksCommand(cli: Cli, program: Command): void {
 
 async function list(cli: Cli, options: TasksOptions, words: readonly string[]): Promise<void> {
   const { all, state, mesh = false, members } = options
-  const isMany = all === true || state !== undefined || members !== undefined
+  const isMany = all === true || (state ?? members ?? options.since) !== undefined
   const { limit = isMany ? MANY_LISTED : ENDED_LISTED } = options
   const query = { ...(await buildTaskQuery(cli, options, words)), onlyListed: !(all || cli.json) }
   const states = state ?? TASK_STATES

@@ -26,7 +26,7 @@ import { collectSweepTable } from './sweep-table.ts'
 import { fetchTaskContent } from './task-content.ts'
 import { collectTaskCurves } from './task-curves.ts'
 import { readOutputPiece, searchOutput } from './task-output.ts'
-import { readRetries } from './task-retries.ts'
+import { listUnretriedMembers, readRetries } from './task-retries.ts'
 
 export const PAGE_CONTROL_CALLS = {
   ...CORE_CALLS,
@@ -215,10 +215,11 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<DashboardApi[C
   retry: async (asked) => {
     const { taskId: id, ...how } = readInput(asked, retrySchema)
     const control = allowed(asked, 'retry')
-    const { skips = [] } =
-      (how.onlyFailed ? await readRetries(control, await control.task(taskId(id))) : undefined) ?? {}
-    const changes = { cwd: undefined, env: {}, on: undefined, timeoutMs: undefined, skips }
-    const again = await (skips.length > 0
+    const members = how.onlyFailed
+      ? await listUnretriedMembers(control, await control.task(taskId(id)))
+      : undefined
+    const changes = { cwd: undefined, env: {}, on: undefined, timeoutMs: undefined, members }
+    const again = await (members
       ? control.retryChanged(taskId(id), { ...how, changes })
       : control.retry(taskId(id), how))
     return { taskId: again.taskId }

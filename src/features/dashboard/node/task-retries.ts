@@ -2,7 +2,14 @@
 
 import { includesTask, rangesOfTask } from '../../../base/index.ts'
 import type { TaskView } from '../../../node/control/index.ts'
-import { hasTakenEffect, listRetries, readMemberLabel, readSweep } from '../../anywhere/index.ts'
+import {
+  hasTakenEffect,
+  listRetries,
+  listSweepTasks,
+  readMemberLabel,
+  readSweep,
+  splitSweep,
+} from '../../anywhere/index.ts'
 import type { TaskSearchClient } from '../../overview/index.ts'
 import { hasEnded } from '../../overview/render/index.ts'
 import type { TaskRetries } from '../spec.ts'
@@ -11,8 +18,6 @@ interface Retried {
   readonly retries: TaskRetries
   /** For an array: the members of its sweep whose newest run has failed. */
   readonly failedRuns?: readonly TaskView[]
-  /** For an array: the numbers of the members that have a later run. */
-  readonly skips?: readonly number[]
 }
 
 const hasEndedBadly = (task: TaskView): boolean => hasEnded(task) && task.state !== 'completed'
@@ -31,7 +36,6 @@ export async function readRetries(control: TaskSearchClient, task: TaskView): Pr
         hasUnretried: own.some(hasEndedBadly) || members.length < array.size,
       },
       failedRuns: members.filter(hasEndedBadly),
-      skips: later.map((one) => Number(readMemberLabel(one))).filter(Number.isInteger),
     }
   }
   const parent = partOf && (await control.task(partOf))
@@ -43,6 +47,16 @@ export async function readRetries(control: TaskSearchClient, task: TaskView): Pr
         (one) => one.retryOf === taskId && hasTakenEffect(one),
       )
   return newest && { retries: { newest: newest.taskId, hasUnretried: false } }
+}
+
+/** @returns the failed members of an array that have no later run, unless that is true of all. */
+export async function listUnretriedMembers(
+  control: TaskSearchClient,
+  task: TaskView,
+): Promise<readonly number[] | undefined> {
+  const parts = task.array ? splitSweep(await listSweepTasks(control, task)) : []
+  const own = parts.find((part) => part.task.taskId === task.taskId)
+  return own && own.open.length < own.incomplete.length ? own.open : undefined
 }
 
 async function listLaterRuns(control: TaskSearchClient, array: TaskView) {

@@ -1,5 +1,7 @@
 /** The recap of `populi status`, and the error output of `populi task` and `populi wait`. */
-import { quoteForShell, toCodedError } from '../../../base/index.ts'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { DAY_MS, quoteForShell, toCodedError, tryOrUndefined } from '../../../base/index.ts'
 import { formatLocalTime } from '../../../base/values/index.ts'
 import type { Cli } from '../../../cli/index.ts'
 import { formatTruncatedList, printable, truncateToWidth } from '../../../cli/render/index.ts'
@@ -21,10 +23,10 @@ const formatCommand = (cli: Cli, command: string): string =>
 export async function renderRecap(
   cli: Cli,
   { nodeId: self, role = 'admin' }: StatusView,
-  sinceMs: number,
+  sinceMs: number | undefined,
 ): Promise<string> {
   const nowUnixMs = cli.io.now()
-  const sinceUnixMs = nowUnixMs - sinceMs
+  const sinceUnixMs = nowUnixMs - (sinceMs ?? DAY_MS)
   // The state of the node must be shown even if its tasks cannot be listed.
   const entries = await collectRecap(connect(cli), {
     self,
@@ -37,7 +39,24 @@ export async function renderRecap(
   ])
   if (entries.length === 0) return ''
   const title = cli.display.paint('bold', `Tasks since ${formatLocalTime(sinceUnixMs)}`)
-  return `${title}\n${entries.map((entry) => renderEntry(cli, entry)).join('')}\n`
+  const shown = sinceMs === undefined ? foldShownEntries(cli, entries) : entries
+  return `${title}\n${shown.map((entry) => renderEntry(cli, entry)).join('')}\n`
+}
+
+/** Describes each failure once, and then only names it. Without its file, the recap is merely longer. */
+function foldShownEntries({ dataDir }: Cli, entries: readonly RecapEntry[]): readonly RecapEntry[] {
+  const path = join(dataDir, 'recap-shown')
+  const keyOf = ({ kind, taskId }: RecapEntry): string => `${kind} ${taskId}`
+  const before = tryOrUndefined(() => readFileSync(path, 'utf8').split('\n')) ?? []
+  const described = entries.filter(({ name }) => name !== undefined)
+  tryOrUndefined(() => writeFileSync(path, described.map(keyOf).join('\n'), { mode: 0o600 }))
+  const known = described.filter((entry) => before.includes(keyOf(entry)))
+  const folded = [...Map.groupBy(known, ({ kind }) => kind)].map(([kind, all]) => ({
+    kind,
+    text: `${formatTruncatedList(all.map(({ name = '' }) => name))}, as shown before (--since 24h repeats it)`,
+    commands: [],
+  }))
+  return [...entries.filter((entry) => !known.includes(entry)), ...folded]
 }
 
 function renderEntry(cli: Cli, { kind, text, errorLine, commands }: RecapEntry): string {

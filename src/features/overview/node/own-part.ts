@@ -77,6 +77,7 @@ function isNewestOfItsSchedule(): (record: TaskRecord) => boolean {
 
 const endedOf = ({ tasks, now }: OwnFacts): readonly TaskRecord[] =>
   tasks
+    .filter(({ replacedBy }) => replacedBy === undefined)
     .filter(({ endedUnixMs = 0 }) => now - endedUnixMs < LIMITS.overviewEndedMsMax)
     .toSorted((one, other) => (other.endedUnixMs ?? 0) - (one.endedUnixMs ?? 0))
     .filter(isNewestOfItsSchedule())

@@ -85,6 +85,8 @@ const filesMovedSchema = z.object({
 })
 export type FileTransferProgress = z.infer<typeof filesMovedSchema>
 
+const numberRanges = list(z.tuple([count, count]).readonly())
+
 export const taskSchema = z.object({
   taskId: taskIdField,
   /** The program and its arguments. For a function task, the function's name. */
@@ -116,6 +118,8 @@ export const taskSchema = z.object({
       away: optional(count),
     }),
   ),
+  /** For a task array: the numbers of its members, and of those that have ended without success. Absent if these are too many ranges. */
+  numbers: optional(z.object({ all: numberRanges, failed: numberRanges })),
   /** The machine that manages the task. Absent if that is the answering machine. */
   submitter: optional(nodeIdField),
   /** Set if the task was handed to another machine (its keeper) to manage: the machine on which the user submitted it. */
@@ -536,8 +540,8 @@ const retryChangesSchema = runRequestSchema.omit({ secretValues: true, replaces:
   argv: optional(runRequestSchema.shape.argv),
   array: optional(arrayFieldsSchema.partial()),
   dropsEnvironment: optional(z.boolean()),
-  /** Only with `--failed`: the numbers of members that are left out, because they were retried already. */
-  skips: optional(list(count)),
+  /** With `--failed`: the numbers of the members to repeat. Those of a sweep may have failed in several of its arrays. */
+  members: optional(list(count)),
 })
 export type RetryChanges = z.infer<typeof retryChangesSchema>
 
