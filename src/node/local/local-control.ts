@@ -9,13 +9,11 @@ import {
   LIMITS,
   type NodeId,
   type PeerId,
-  pickLauncherFields,
   type ScopeId,
   serverKeyOf,
   type TaskId,
   taskId,
 } from '../../base/index.ts'
-import { findMatchingName } from '../../base/values/index.ts'
 import type { GuardianClient } from '../../exec/index.ts'
 import {
   disableSettingAfterError,
@@ -54,7 +52,6 @@ import type { WordInviteServer } from '../joining/shown-invite.ts'
 import { createNoSuchNodeError, type MemberRegistry } from '../members/member-registry.ts'
 import { buildOrderFromRequest, buildOrderView } from '../members/order-views.ts'
 import type { ExpulsionCommands } from '../mesh/expulsion-commands.ts'
-import type { TaskFolderScanner } from '../mesh/hooks.ts'
 import type { MeshNode } from '../mesh/mesh-node.ts'
 import type { AllowedNetworks } from '../policy/networks.ts'
 import type { SwitchControl } from '../policy/switch-control.ts'
@@ -63,9 +60,8 @@ import { addRunningMembers, countArrayMembers } from '../submitter/array-members
 import { cancelAndWait } from '../submitter/cancelling.ts'
 import { listDependents } from '../submitter/dependencies.ts'
 import { buildExplanationView, describeTaskState } from '../submitter/explaining.ts'
-import { buildGroupTaskFields, validateGroupRequest } from '../submitter/group-request.ts'
-import { buildBatchTaskFields, checkRestartRequest } from '../submitter/new-task.ts'
-import { checkRequestedNode, resolveFallbackPolicy } from '../submitter/placing.ts'
+import { buildGroupTaskFields } from '../submitter/group-request.ts'
+import { buildBatchTaskFields } from '../submitter/new-task.ts'
 import { buildRetryRequest, findRetriedDependencies, followSuccessors } from '../submitter/repeated-task.ts'
 import { applyRetryChanges } from '../submitter/retry-changes.ts'
 import { steerTask } from '../submitter/steering.ts'
@@ -73,14 +69,13 @@ import type { Submission } from '../submitter/submission.ts'
 import { describeSubmitterDependence, waitForTaskStart } from '../submitter/task-dependence.ts'
 import { unpredictableTaskIds } from '../submitter/task-ids.ts'
 import { readTaskLog } from '../submitter/task-log-reader.ts'
-import type { TaskSecretStore } from '../submitter/task-secrets.ts'
-import { NO_SECRETS, storeSecretsAndSubmit } from '../submitter/task-secrets.ts'
 import { buildTaskDetailView, buildTaskView } from '../submitter/task-views.ts'
 import { buildTaskWork } from '../submitter/task-work.ts'
 import type { TaskOption } from '../task-options/index.ts'
 import type { Scheduler } from '../transport/ports.ts'
 import { executionIdOf } from '../worker/execution-spec.ts'
 import { SecretRestorer } from '../worker/secret-placeholders.ts'
+import { TaskAdmission } from './admission.ts'
 import { errorToBanner, listProblemBanners } from './banners.ts'
 import { resumesWithLeftFiles } from './resumed-tasks.ts'
 import {
@@ -141,15 +136,6 @@ const GPU_TIMEOUT_MS = 1000
 
 type CoreHandlers = ControlCallHandlers<typeof CORE_CALLS>
 
-const NO_FOLDERS: TaskFolderScanner = {
-  scan: async (request) => {
-    if (request.folder !== undefined)
-      throw new CodedError('wire.unknown_type', { what: 'option', got: 'folder' })
-    return { request, sent: undefined }
-  },
-  measure: async (request) => ({ request }),
-}
-
 interface LocalControlInit {
   readonly devices: Pick<CombinedGpuMonitor, 'withheld' | 'renew'>
   readonly gpus: Pick<GpuManager, 'facts' | 'release'>
@@ -182,12 +168,14 @@ interface LocalControlInit {
 
 export class CoreControlHandlers implements CoreHandlers {
   private readonly init: LocalControlInit
+  private readonly admission: TaskAdmission
   private readonly readers = new TaskReaders()
   private logReaders = 0
   private readonly startedAt: number
 
   constructor(init: LocalControlInit) {
     this.init = init
+    this.admission = new TaskAdmission(init)
     this.startedAt = init.clock.now()
   }
 
@@ -480,9 +468,9 @@ export class CoreControlHandlers implements CoreHandlers {
   }
 
   async plan(asked: RunRequest): Promise<PlacementExplanationView> {
-    const { request, sent } = await this.folders.measure(this.accepted(asked))
+    const { request, sent } = await this.admission.folders.measure(this.accepted(asked))
     const { on, demand = {} } = request
-    if (request.secretValues !== undefined) this.secrets.valuesOf(request)
+    if (request.secretValues !== undefined) this.admission.secrets.valuesOf(request)
     const about = { taskId: unpredictableTaskIds.newTaskId(), on, demand, work: buildTaskWork(request) }
     const { queue } = this.init.node
     const whole = {
@@ -504,12 +492,12 @@ export class CoreControlHandlers implements CoreHandlers {
   }
 
   async run(given: RunRequest, reader: EventCallback<RunEvent>, signal: AbortSignal): Promise<void> {
-    const request = await this.prepared(given)
+    const request = await this.admission.prepare(given)
     const isSpooled = (request.folder ?? request.array ?? request.machines) !== undefined
     const restorer = request.unmaskedStdout ? new SecretRestorer(isSpooled) : undefined
     const report = restorer ? restoreStdout(restorer, reader) : reader
     if (request.array !== undefined) return await this.runArray(request, report, signal, restorer)
-    const submission = await this.admit(request, async (accepted, sent) => {
+    const submission = await this.admission.admit(request, async (accepted, sent) => {
       if (sent !== undefined) await report({ type: 'folder', ...sent })
       // A task with uploaded files is detached, so that it survives when the submitting laptop sleeps.
       const attached = request.terminal === undefined && !request.isConnection && sent === undefined
@@ -532,7 +520,7 @@ export class CoreControlHandlers implements CoreHandlers {
     restorer: SecretRestorer | undefined,
   ): Promise<void> {
     const { submitter } = this.init.node
-    const submission = await this.admit(request, async (accepted, sent) => {
+    const submission = await this.admission.admit(request, async (accepted, sent) => {
       if (sent !== undefined) await report({ type: 'folder', ...sent })
       const created = submitter.submit({ ...accepted, attached: false, input: false }, async (event) => {
         if (event.type === 'state') await report(event)
@@ -555,16 +543,9 @@ export class CoreControlHandlers implements CoreHandlers {
 
   readonly stop = (): void => this.init.stop()
 
-  private async prepared(given: RunRequest): Promise<RunRequest> {
-    if (given.typedOn !== undefined) return given
-    let request = given
-    for (const prepare of this.init.node.hooks.all('prepare')) request = await prepare(request)
-    return request.folder ? { ...request, asTyped: request } : request
-  }
-
   async submit(given: RunRequest): Promise<TaskView> {
     const { hooks, submitter } = this.init.node
-    const asked = await this.prepared(given)
+    const asked = await this.admission.prepare(given)
     const key = serverKeyOf(asked.demand?.resources)
     const replaced =
       submitter.listServersWithKey(key).at(-1)?.task.taskId ??
@@ -593,7 +574,7 @@ export class CoreControlHandlers implements CoreHandlers {
     const { node, config, self, scheduler } = this.init
     // A full queue refuses the task before its folder is scanned and stored.
     node.submitter.pools.checkLimit('background')
-    const { submission, sent } = await this.admit(
+    const { submission, sent } = await this.admission.admit(
       { ...request, attached: false },
       async (accepted, sent) => ({
         submission: node.submitter.submit({ ...accepted, attached: false, input: false }),
@@ -635,71 +616,13 @@ export class CoreControlHandlers implements CoreHandlers {
     return this.submit(repeated)
   }
 
-  /** Checks a request, stores its secrets and scans its folder, before `submit` makes the task. */
-  private admit<Result>(
-    asked: RunRequest,
-    submit: (
-      request: RunRequest,
-      sent: Awaited<ReturnType<TaskFolderScanner['scan']>>['sent'],
-    ) => Promise<Result>,
-  ): Promise<Result> {
-    const accepted = this.accepted(asked)
-    const scanned = async (request: RunRequest): Promise<Result> => {
-      const found = await this.folders.scan(request)
-      return await submit(found.request, found.sent)
-    }
-    if (accepted.secrets === undefined) return scanned(accepted)
-    const names = accepted.names ?? {
-      taskId: unpredictableTaskIds.newTaskId(),
-      idempotencyKey: unpredictableTaskIds.newIdempotencyKey(),
-    }
-    return storeSecretsAndSubmit(this.secrets, names.taskId, accepted, () =>
-      scanned({ ...accepted, names, secretValues: undefined }),
-    )
-  }
-
-  private get secrets(): TaskSecretStore {
-    return this.init.node.hooks.one('secrets') ?? NO_SECRETS
-  }
-
   private submission(id: TaskId): Submission {
     return this.init.node.submitter.find(taskId(id))
   }
 
-  private get folders(): TaskFolderScanner {
-    return this.init.node.hooks.one('folders') ?? NO_FOLDERS
-  }
+  readonly accepted = (request: RunRequest): RunRequest => this.admission.accepted(request)
 
-  /** @returns the validated and normalised request that this node submits. */
-  accepted(given: RunRequest): RunRequest {
-    const asked = this.init.node.hooks.all('admit').reduce((request, admit) => admit(request), given)
-    const request = { ...asked, on: asked.on === undefined ? undefined : this.existing(asked.on) }
-    const { config, registry, self } = this.init
-    if (config.witness) throw new CodedError('node.witness')
-    const { on, demand = {} } = request
-    const known = registry.names()
-    checkRestartRequest(request)
-    if (asked.machines !== undefined) {
-      if (!config.hasGroups) throw new CodedError('task.groups_off')
-      if (pickLauncherFields(asked) && !this.init.node.hooks.one('rankCommand'))
-        throw new CodedError('wire.unknown_type', { what: 'option', got: 'launcher' })
-      return validateGroupRequest(asked, known, (typed) => this.existing(typed))
-    }
-    const policy = resolveFallbackPolicy({ ...request, demand }, self.nodeId)
-    const isForeign = on !== undefined && !known.some((name) => name === on)
-    const redirected = isForeign && this.init.node.hooks.one('redirect')?.(request, on, policy.fallback)
-    if (redirected && asked.secrets !== undefined) throw new CodedError('secret.legacy_worker', { node: on })
-    if (redirected) return redirected
-    checkRequestedNode(on, known)
-    return { ...request, ...policy }
-  }
-
-  /** Resolves user input to the name of a known node. Returns the input unchanged if none matches. */
-  existing(typed: string): string {
-    const { node, registry } = this.init
-    const clients = [...node.authority.machine.legacy.nodes.values()].map(({ nodeId }) => nodeId)
-    return findMatchingName(typed, [...registry.names(), ...clients]) ?? typed
-  }
+  readonly existing = (typed: string): string => this.admission.existing(typed)
 
   private aboutExisting(query: EventQuery): EventQuery {
     return query.node === undefined ? query : { ...query, node: this.existing(query.node) }

@@ -1,0 +1,109 @@
+/** Admission: completes and checks a request, and stores its secrets and folder, before it becomes a task. */
+
+import { CodedError, type NodeId, pickLauncherFields } from '../../base/index.ts'
+import { findMatchingName } from '../../base/values/index.ts'
+import type { NodeConfig } from '../config/index.ts'
+import type { RunRequest } from '../control/views/task-view.ts'
+import type { MemberRegistry } from '../members/member-registry.ts'
+import type { TaskFolderScanner } from '../mesh/hooks.ts'
+import type { MeshNode } from '../mesh/mesh-node.ts'
+import { validateGroupRequest } from '../submitter/group-request.ts'
+import { checkRestartRequest } from '../submitter/new-task.ts'
+import { checkRequestedNode, resolveFallbackPolicy } from '../submitter/placing.ts'
+import { unpredictableTaskIds } from '../submitter/task-ids.ts'
+import type { TaskSecretStore } from '../submitter/task-secrets.ts'
+import { NO_SECRETS, storeSecretsAndSubmit } from '../submitter/task-secrets.ts'
+
+const NO_FOLDERS: TaskFolderScanner = {
+  scan: async (request) => {
+    if (request.folder !== undefined)
+      throw new CodedError('wire.unknown_type', { what: 'option', got: 'folder' })
+    return { request, sent: undefined }
+  },
+  measure: async (request) => ({ request }),
+}
+
+interface AdmissionInit {
+  readonly node: MeshNode
+  readonly registry: MemberRegistry
+  readonly config: NodeConfig
+  readonly self: { readonly nodeId: NodeId }
+}
+
+export class TaskAdmission {
+  private readonly init: AdmissionInit
+
+  constructor(init: AdmissionInit) {
+    this.init = init
+  }
+
+  /** Lets features complete a request on the machine where it was typed. */
+  async prepare(given: RunRequest): Promise<RunRequest> {
+    if (given.typedOn !== undefined) return given
+    let request = given
+    for (const prepare of this.init.node.hooks.all('prepare')) request = await prepare(request)
+    return request.folder ? { ...request, asTyped: request } : request
+  }
+
+  /** Checks a request, stores its secrets and scans its folder, before `submit` makes the task. */
+  admit<Result>(
+    asked: RunRequest,
+    submit: (
+      request: RunRequest,
+      sent: Awaited<ReturnType<TaskFolderScanner['scan']>>['sent'],
+    ) => Promise<Result>,
+  ): Promise<Result> {
+    const accepted = this.accepted(asked)
+    const scanned = async (request: RunRequest): Promise<Result> => {
+      const found = await this.folders.scan(request)
+      return await submit(found.request, found.sent)
+    }
+    if (accepted.secrets === undefined) return scanned(accepted)
+    const names = accepted.names ?? {
+      taskId: unpredictableTaskIds.newTaskId(),
+      idempotencyKey: unpredictableTaskIds.newIdempotencyKey(),
+    }
+    return storeSecretsAndSubmit(this.secrets, names.taskId, accepted, () =>
+      scanned({ ...accepted, names, secretValues: undefined }),
+    )
+  }
+
+  get secrets(): TaskSecretStore {
+    return this.init.node.hooks.one('secrets') ?? NO_SECRETS
+  }
+
+  get folders(): TaskFolderScanner {
+    return this.init.node.hooks.one('folders') ?? NO_FOLDERS
+  }
+
+  /** @returns the validated and normalised request that this node submits. */
+  accepted(given: RunRequest): RunRequest {
+    const asked = this.init.node.hooks.all('admit').reduce((request, admit) => admit(request), given)
+    const request = { ...asked, on: asked.on === undefined ? undefined : this.existing(asked.on) }
+    const { config, registry, self } = this.init
+    if (config.witness) throw new CodedError('node.witness')
+    const { on, demand = {} } = request
+    const known = registry.names()
+    checkRestartRequest(request)
+    if (asked.machines !== undefined) {
+      if (!config.hasGroups) throw new CodedError('task.groups_off')
+      if (pickLauncherFields(asked) && !this.init.node.hooks.one('rankCommand'))
+        throw new CodedError('wire.unknown_type', { what: 'option', got: 'launcher' })
+      return validateGroupRequest(asked, known, (typed) => this.existing(typed))
+    }
+    const policy = resolveFallbackPolicy({ ...request, demand }, self.nodeId)
+    const isForeign = on !== undefined && !known.some((name) => name === on)
+    const redirected = isForeign && this.init.node.hooks.one('redirect')?.(request, on, policy.fallback)
+    if (redirected && asked.secrets !== undefined) throw new CodedError('secret.legacy_worker', { node: on })
+    if (redirected) return redirected
+    checkRequestedNode(on, known)
+    return { ...request, ...policy }
+  }
+
+  /** Resolves user input to the name of a known node. Returns the input unchanged if none matches. */
+  existing(typed: string): string {
+    const { node, registry } = this.init
+    const clients = [...node.authority.machine.legacy.nodes.values()].map(({ nodeId }) => nodeId)
+    return findMatchingName(typed, [...registry.names(), ...clients]) ?? typed
+  }
+}
