@@ -363,7 +363,7 @@ describe.each(Object.entries(ENTRIES))('2 nodes, %s', (_, { takes, start, isRetr
           )
       }
       const taken = options.filter(isTaken)
-      if (task === 'group' && taken.length < options.length) return
+      if (['group', 'grid'].includes(task) && taken.length < options.length) return
       const cwd = makeFolder()
       if (taken.some(({ field }) => field === 'after'))
         await observe(() =>
