@@ -137,7 +137,7 @@ export function createStreamSink(
   name: string,
 ): OutputSink {
   // Each write reports its own failure. An unhandled `error` event would end the process.
-  stream.on('error', () => undefined)
+  if (!stream.listeners('error').includes(ignoreError)) stream.on('error', ignoreError)
   return {
     isTerminal: stream.isTTY === true,
     columns: stream.isTTY === true ? stream.columns : undefined,
@@ -156,3 +156,6 @@ function writeError(cause: NodeJS.ErrnoException, name: string, isTerminal: bool
     return new CodedError('store.write_failed', { path: name, reason: describeFileError(cause) }, { cause })
   return new CodedError('output.closed', {}, { cause })
 }
+
+/** One function for all callers, so that a stream of the process gets it once. */
+const ignoreError = (): undefined => undefined
