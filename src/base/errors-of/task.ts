@@ -93,6 +93,12 @@ export const TASK_ERRORS = {
     4,
     '`populi cancel {taskId}` ends it',
   ),
+  'task.server_names_unreadable': entry(
+    'the names of servers in {path} cannot be read: {reason}',
+    500,
+    6,
+    'repair or delete the file; without it, a server that was renamed or started by version 0.5 may begin with new data',
+  ),
   'task.restart_needs_node': entry(
     '`--restart always` needs `--on`, because the folder and volumes of the task stay on one machine',
     400,

@@ -1,3 +1,4 @@
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { serverKeyOf } from '../../../src/base/index.ts'
@@ -5,8 +6,8 @@ import { ServerKeys } from '../../../src/features/servers/node/server-key.ts'
 import type { RunRequest } from '../../../src/node/control/index.ts'
 import { temporaryFolder } from '../files/process/support.ts'
 
-function scene() {
-  const [path, self] = [join(temporaryFolder(), 'servers.json'), { peerId: 'peer', nodeId: 'laptop' }]
+function scene(path = join(temporaryFolder(), 'servers.json')) {
+  const self = { peerId: 'peer', nodeId: 'laptop' }
   const demand = { resources: { extra: { restart: 'always' } } }
   /** Each call is a new start of the node, with these tasks in its journal. */
   return (name: string | undefined, ...tasks: object[]) => {
@@ -42,4 +43,11 @@ it('without a name, a second server has data of its own', () => {
   const { key } = submit(undefined)
   expect(submit(undefined, { server: key }).key).not.toBe(key)
   expect(submit(undefined, { server: key, endedUnixMs: 1 }).key).toBe(key)
+})
+
+it('a damaged file of names refuses the server, and is not overwritten', () => {
+  const path = join(temporaryFolder(), 'servers.json')
+  writeFileSync(path, '[{"on":')
+  expect(() => scene(path)('web', { server: 'f'.repeat(32) })).toThrow('the file is damaged')
+  expect(readFileSync(path, 'utf8')).toBe('[{"on":')
 })

@@ -1,9 +1,9 @@
 /** Gives each server the key under which its worker keeps its data (ADR 0122, 0132). */
 
 import { createHash, randomUUID } from 'node:crypto'
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { z } from 'zod'
-import { CodedError, SERVER_KEY_PATTERN, serverKeyOf, tryOrUndefined } from '../../../base/index.ts'
+import { CodedError, describeFileError, SERVER_KEY_PATTERN, serverKeyOf } from '../../../base/index.ts'
 import type { RunRequest, TaskView } from '../../../node/control/index.ts'
 import { replaceFileSync } from '../../../os/index.ts'
 
@@ -44,8 +44,7 @@ export class ServerKeys {
   /** Records the key with which each name has run last. It is not the usual one after `retry --name`, or for a second server of version 0.5. */
   recordNames(): readonly ServerName[] {
     const { path, listTasks, existing } = this.init
-    const read = (): ServerName[] => z.array(nameSchema).parse(JSON.parse(readFileSync(path, 'utf8')))
-    const before = this.names ?? tryOrUndefined(read) ?? []
+    const before = this.names ?? readNames(path)
     const endOf = ({ endedUnixMs }: TaskView): number => endedUnixMs ?? Number.MAX_SAFE_INTEGER
     const tasks = listTasks().toSorted(
       (one, other) => endOf(one) - endOf(other) || one.createdUnixMs - other.createdUnixMs,
@@ -102,6 +101,17 @@ export class ServerKeys {
     // A renamed server has taken its key with it.
     while (names.some((one) => one.on === on && one.key === key)) key = hash([key])
     return names.find((one) => isSameName(one, { on, folder: folder?.path, name }))?.key ?? key
+  }
+}
+
+function readNames(path: string): ServerName[] {
+  if (!existsSync(path)) return []
+  try {
+    return z.array(nameSchema).parse(JSON.parse(readFileSync(path, 'utf8')))
+  } catch (cause) {
+    const isDamaged = cause instanceof SyntaxError || cause instanceof z.ZodError
+    const reason = isDamaged ? 'the file is damaged' : describeFileError(cause)
+    throw new CodedError('task.server_names_unreadable', { path, reason }, { cause })
   }
 }
 
