@@ -36,6 +36,13 @@ data       /home/ada/.local/share/populi
 `)
 })
 
+test('status on a terminal has the advice about voters only while one may be missing', async () => {
+  const control = new FakeControl()
+  expect((await cli(['status'], { control, columns: 160 })).out).toContain('3 voters')
+  control.currentStatus = { ...STATUS, members: { ...STATUS.members, suspect: 0 } }
+  expect((await cli(['status'], { control, columns: 160 })).out).not.toContain('3 voters')
+})
+
 test('status: without leader it says so; with remote execution on, that', async () => {
   const control = new FakeControl()
   control.currentStatus = { ...LONE_STATUS, remoteExecute: { enabled: true, reason: 'enabled' } }

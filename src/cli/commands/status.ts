@@ -49,6 +49,7 @@ function renderStatus(cli: Cli, status: StatusView, isWide: boolean): string {
   const hidden = [
     ...WIDE_FIELDS,
     ...(authority.leader === undefined ? [] : ['authority', 'voters']),
+    ...(authority.leader === undefined || mayLackVoter(status) ? [] : ['advice']),
     ...(status.peerAddresses.length === 0 ? [] : ['listen']),
   ]
   const fields: Parameters<typeof renderFields>[0] = [
@@ -83,6 +84,13 @@ function renderStatus(cli: Cli, status: StatusView, isWide: boolean): string {
     cli.display,
   )
 }
+
+/** Otherwise the advice about voters is the same in each call. */
+const mayLackVoter = (status: StatusView): boolean =>
+  status.authority.voters.length > 1 &&
+  countMembersByLabel(status, true).some(
+    ([label, count]) => count > 0 && ['suspect', 'dead', 'left'].includes(label),
+  )
 
 const hasOwnLine = ({ code, node }: ProblemBannerView, { nodeId, gpusWithheld }: StatusView): boolean =>
   ['warning', 'clock.apart', 'authority.no_leader'].includes(code) ||
