@@ -116,7 +116,7 @@ export interface SweepRow extends Pick<ListedTask, 'taskId' | 'name' | 'state'> 
 
 export type SweepDirection = 'lowest' | 'highest'
 
-/** What has become of a task that has not completed. */
+/** The outcome of a task that has not completed. */
 export interface TaskRetries {
   /** The newest retry of the task, or of one of its members. */
   readonly newest: string

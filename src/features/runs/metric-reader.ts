@@ -13,7 +13,7 @@ const NOT_FINITE_CELL = new RegExp(`^[-+]?${NOT_FINITE}$`, 'i')
 const LOSS = String.raw`[\w/-]{0,30}loss[\w/-]{0,30}`
 const ACCURACY = String.raw`(?:\w{1,30}[_/-])?acc(?:uracy)?`
 const SPLIT = '(?:(?:train|training|val|valid|validation|eval|test) )?'
-/** What stands between a name and its number, also in a table or in `tensor([0.1])`. */
+/** The separator between a name and its number, also in a table or in `tensor([0.1])`. */
 const SEPARATOR = String.raw`['"]?(?:\s*[:=|│]\s*|\s+)(?:(?:tensor|tf\.Tensor|array|np\.float\d\d)\()?['"[]?`
 
 interface Samples {

@@ -42,7 +42,7 @@ export async function listGitBlobs(
       (await gitWithInput(folder, ids.join('\n'), 'cat-file', '--batch-check'))?.match(/^\w+(?= \w+ \d)/gm),
     )
   const stored = await findStored([...commits, ...blobs.flatMap(({ id }) => id ?? [])])
-  // What has come after this commit is new to the server.
+  // Later commits are new to the server.
   const base = await git(folder, 'merge-base', 'HEAD', ...commits.filter((commit) => stored.has(commit)))
   const tree = base && (await git(folder, 'ls-tree', '-r', '-z', base.trim()))
   const earlier = new Set(tree?.split('\0').map((line) => line.replace(/^\d+ blob /, '')))
