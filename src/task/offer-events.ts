@@ -10,6 +10,8 @@ export type WorkerEvent =
   | { readonly type: 'started'; readonly pid: number; readonly agoMs?: number | undefined }
   /** The submitter has bound the attempt after its offer. */
   | { readonly type: 'bound' }
+  /** A terminal or a connection has started inside the task. */
+  | { readonly type: 'entered' }
   /** The lease could not be renewed at the authority. The execution will be stopped unless the submitter binds the attempt. */
   | { readonly type: 'unrenewed' }
   | { readonly type: 'stop'; readonly cause: StopCause }

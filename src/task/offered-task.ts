@@ -96,6 +96,8 @@ export class OfferedTask {
         return this.onStarted(event.pid)
       case 'bound':
         return this.onBound()
+      case 'entered':
+        return this.onEntered()
       case 'unrenewed':
         if (this.current.state === 'running') this.reportStarted({ unrenewed: true })
         return
@@ -144,6 +146,12 @@ export class OfferedTask {
     this.current = { ...this.current, isBound: true }
     this.effects.push({ type: 'bind' })
     this.reportStarted()
+  }
+
+  private onEntered(): void {
+    if (this.current.state !== 'running' || this.current.wasEntered) return
+    this.current = { ...this.current, wasEntered: true }
+    this.effects.push({ type: 'journal' })
   }
 
   /** Repeats the last report. A submitter that was restarted or gave the attempt up answers `started` with a cancel. */
@@ -213,12 +221,13 @@ export class OfferedTask {
   }
 
   private conclude(end: Outcome): void {
-    const { leaseId, runs, work } = this.current
+    const { leaseId, runs, work, wasEntered } = this.current
     const ranMs = computeRunDurationMs(runs, this.eventAt)
     const why = this.explain?.(end.cause)
     const outcome = {
       ...end,
       ...(ranMs !== undefined && { ranMs }),
+      ...(wasEntered && { wasEntered }),
       ...(why !== undefined && { error: `${why}; ${end.error ?? end.cause}` }),
     }
     this.current = {

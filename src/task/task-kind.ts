@@ -33,8 +33,14 @@ export function kindOfTask({ work, demand, resources, schedule, model }: KindFac
 
 export const traitsOfTask = (task: KindFacts): TaskTraits => TASK_KINDS[kindOfTask(task)]
 
-/** A task in which somebody has worked through a terminal or a connection has his edits, as a shell has. */
-export const downloadsAfterCancel = (
-  task: KindFacts & { readonly outcome?: { readonly wasEntered?: true | undefined } | undefined },
-): boolean =>
-  (task.outcome?.wasEntered ? TASK_KINDS.shell : traitsOfTask(task)).filesAfterCancel === 'downloaded'
+interface AttemptFacts {
+  readonly outcome?: { readonly wasEntered?: true | undefined } | undefined
+}
+type TaskFacts = KindFacts & AttemptFacts & { readonly earlier?: readonly AttemptFacts[] | undefined }
+
+/** Whether somebody has worked in an attempt of the task, through a terminal or a connection. Its files then have his edits. */
+export const wasTaskEntered = (task: TaskFacts): boolean =>
+  [task, ...(task.earlier ?? [])].some(({ outcome }) => outcome?.wasEntered)
+
+export const downloadsAfterCancel = (task: TaskFacts): boolean =>
+  (wasTaskEntered(task) ? TASK_KINDS.shell : traitsOfTask(task)).filesAfterCancel === 'downloaded'

@@ -164,3 +164,19 @@ test.each(['here', 'attic'])(
     expect(await user.out(`cat edited; ls *-${keeper}`)).toBe(`${keeper}\ndev-${keeper}`)
   },
 )
+
+test('a task keeps the edits of a connection over a reboot, and the files of a lost attempt are no conflict', async () => {
+  for (const name of ['dev', 'train']) {
+    await user.does(
+      `echo old >${name}.py; populi submit --name ${name} --files --on attic --keeper here --retries 1 -- sh -c 'test ${name} = dev -o -e $0 || { touch $0; echo new >train.py; }; echo up; exec sleep 1h' "$GATE-dir/ran"`,
+    )
+    await user.until(`populi logs ${name}`, 'up')
+  }
+  await user.does(`populi ssh dev 'echo edited >dev.py'`)
+  await mesh.get('attic').end('SIGTERM')
+  await mesh.get('attic').up()
+  for (const name of ['dev', 'train']) await user.until(`populi task ${name}`, /^starts +2$/m)
+  await user.does('populi cancel dev train')
+  const fetched = await user.type('populi files train --get --attempt 1')
+  expect([await user.out('cat dev*.py train*.py'), fetched.err]).toEqual(['edited\nnew', ''])
+})

@@ -19,6 +19,7 @@ import {
   type TaskRecord,
   timeoutMsOf,
   uploadedFolderOf,
+  wasTaskEntered,
 } from '../../task/index.ts'
 import type { TaskDetailView, TaskView } from '../control/views/task-view.ts'
 
@@ -52,7 +53,7 @@ export function buildTaskView(record: TaskRecord): TaskView {
     ...(secrets && { secrets }),
     attached: record.attached,
     ...(hasTerminal(record.work) ? { terminal: true } : {}),
-    ...(outcome?.wasEntered && { wasEntered: true }),
+    ...(wasTaskEntered(record) && { wasEntered: true }),
     state: record.state,
     ...(hold && { waits: hold.detail }),
     ...(!isPastPlacement(record) && {

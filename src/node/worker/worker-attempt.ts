@@ -69,8 +69,6 @@ export interface AttemptContext extends WorkerContext {
 export class WorkerAttempt {
   readonly task: OfferedTask
   readonly key: string
-  /** Whether a terminal or a connection has run inside it, since this node started. */
-  wasEntered = false
   private readonly context: AttemptContext
   private readonly logger: Logger
   private readonly watch: AttemptStopMonitor
@@ -504,8 +502,7 @@ export class WorkerAttempt {
         if (this.isInteractive) context.entered(this)
         return this.handle({ type: 'started', pid, agoMs: since(this.earlier.startedAt) })
       },
-      onEnded: (ended) => {
-        const outcome = this.wasEntered ? { ...ended, wasEntered: true as const } : ended
+      onEnded: (outcome) => {
         // Close an interrupted command's output only when it ends, so that nothing it prints while saving its work is dropped.
         if (this.task.isSaving) this.output.close()
         void this.handle({ type: 'ended', outcome, agoMs: since(this.earlier.endedAt) })

@@ -112,7 +112,8 @@ export class Worker {
         this.giveBack(attempt.task.record)
       },
       entered: (inner) => {
-        for (const one of this.attemptTable.live) one.wasEntered ||= isInside(inner, one)
+        for (const one of this.attemptTable.live)
+          if (isInside(inner, one)) void one.handle({ type: 'entered' })
       },
       ended: (attempt) => {
         this.attemptTable.hasEnded(attempt)

@@ -189,7 +189,7 @@ async function showResults(cli: Cli, id: TaskId, options: FilesOptions): Promise
   const task =
     earlier === undefined || asked.folder === undefined
       ? asked
-      : { ...asked, node: earlier.node, folder: { ...asked.folder, home: earlier.home } }
+      : { ...asked, node: earlier.node, folder: { ...asked.folder, home: earlier.home, warnings: [] } }
   await sayResults(cli, get || deletes || earlier ? task : await withWholeReceipt(cli, task), options)
   const { state, files = 0, atUnixMs = begunMs } = task.folder?.home ?? {}
   if (

@@ -51,7 +51,7 @@ import { handleSnapshotRequest } from './pool-snapshots.ts'
 import { resultsIdOf } from './results-id.ts'
 import { serveFiles } from './served-files.ts'
 import { ServedPaths } from './served-paths.ts'
-import { type NodeFreeSpaceLookup, SubmitterFiles } from './submitter-files.ts'
+import { mayDeliverResults, type NodeFreeSpaceLookup, SubmitterFiles } from './submitter-files.ts'
 import { TaskInputs } from './task-inputs.ts'
 import {
   createTaskPathResolver,
@@ -306,13 +306,6 @@ function withOneOfEachCopy(members: readonly Submission[]): Submission[] {
   const copyOf = ({ taskId, state, work, attempt }: TaskRecord): string | undefined =>
     state === 'running' && uploadedFolderOf(work)?.shared !== undefined ? attempt?.peer : taskId
   return [...new Map(members.map((one) => [copyOf(one.task.record), one])).values()]
-}
-
-function mayDeliverResults({ folder, state, work, earlier = [] }: TaskRecord): boolean {
-  if (folder === undefined) return false
-  if (folder.home?.state !== 'home' || !isFinal(state)) return true
-  // An earlier attempt in a shared copy may hold the results of other array members.
-  return uploadedFolderOf(work)?.shared !== undefined && earlier.some(({ home }) => home === undefined)
 }
 
 /** The ids of the tasks whose folder scan must be kept, because they are unfinished or their results are not downloaded yet. */

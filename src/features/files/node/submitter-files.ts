@@ -438,7 +438,8 @@ export class SubmitterFiles implements ResultDownloadService {
     if (attempt !== undefined) this.releaseAt(attempt.peer, resultsIdOf(record, attempt))
     // An array member has no local files to delete: it only uses the snapshot of its array.
     if (record.partOf && !record.folder?.followsChanges && !uploadedFolderOf(record.work)?.checkpoint) return
-    this.init.client.call('forget', { task: taskId }).catch(this.notDeleted)
+    const only = mayDeliverResults(record) ? 'checkpoints' : undefined
+    this.init.client.call('forget', { task: taskId, only }).catch(this.notDeleted)
   }
 
   private readonly notDeleted = (thrown: unknown): void =>
@@ -458,10 +459,22 @@ export class SubmitterFiles implements ResultDownloadService {
   }
 }
 
-/** The first attempt whose files `attempt` has. On one machine, servers and tasks with checkpoints keep their files. */
+/** Whether results may still come. They need the task's snapshot, as the base of their changes. */
+export function mayDeliverResults({ folder, state, work, earlier = [] }: TaskRecord): boolean {
+  if (folder === undefined) return false
+  if (folder.home?.state !== 'home' || !isFinal(state)) return true
+  // An earlier attempt in a shared copy may hold the results of other array members.
+  const isShared = uploadedFolderOf(work)?.shared !== undefined
+  return earlier.some(({ home, outcome }) => home === undefined && (isShared || !!outcome?.files?.files))
+}
+
+/** The first attempt whose files `attempt` has. On one machine, servers, entered tasks and those with checkpoints keep their files. */
 function findFirstContinued(record: TaskRecord, attempt: Pick<EarlierAttempt, 'number' | 'peer'>): number {
   const checkpoint = uploadedFolderOf(record.work)?.checkpoint
-  if (checkpoint === undefined && !keepsCopy(record.demand.resources)) return attempt.number
+  const wasEntered = record.earlier?.some(
+    ({ number, outcome }) => number < attempt.number && outcome?.wasEntered,
+  )
+  if (checkpoint === undefined && !wasEntered && !keepsCopy(record.demand.resources)) return attempt.number
   const elsewhere = record.earlier?.findLast(
     ({ number, peer }) => number < attempt.number && peer !== attempt.peer,
   )

@@ -19,7 +19,13 @@ import {
   sleep,
   type Transport,
 } from '../../../node/index.ts'
-import { commandOf, readGroupRankInfo, type TaskRecord, uploadedFolderOf } from '../../../task/index.ts'
+import {
+  commandOf,
+  readGroupRankInfo,
+  type TaskRecord,
+  uploadedFolderOf,
+  wasTaskEntered,
+} from '../../../task/index.ts'
 import { taskIdFromResultsId } from '../core/index.ts'
 import type { FilesClient } from '../process/index.ts'
 import { warnAboutLeftFiles } from './earlier-task-warnings.ts'
@@ -95,8 +101,9 @@ export class TaskInputs {
         : []),
     )
     const last = earlier?.at(-1)
-    const resumes =
-      checkpoint !== undefined && shared === undefined && last?.peer === worker && last.home === undefined
+    const continues =
+      checkpoint !== undefined || (wasTaskEntered(record) && !keepsCopy(record.demand.resources))
+    const resumes = continues && shared === undefined && last?.peer === worker && last.home === undefined
     const beginning = resumes
       ? 'with the files that its last attempt left there'
       : checkpoint

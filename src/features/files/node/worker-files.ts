@@ -433,7 +433,7 @@ export class WorkerFiles implements TaskFiles {
       const hello = greeting ? Buffer.from(greeting, 'base64') : undefined
       const answer = await untilAborted(requestFileTree(this.init, record.submitter, tree, hello), signal)
       const { from, warnings = [], resumes: execution } = answer
-      const resumes = execution && checkpoint ? { execution, checkpoint } : undefined
+      const resumes = execution ? { execution, checkpoint } : undefined
       if (resumes && !keepsCopy(record.resources))
         await this.requireCollected(resumes.execution).catch(unlessForgotten)
       const isMember = isArrayMember(record)
@@ -452,7 +452,7 @@ export class WorkerFiles implements TaskFiles {
       releaseFiles(this.init, record.submitter, tree)
       if (checkpoint !== undefined)
         await this.restore(record, checkpoint, report, signal).catch(unlessForgotten)
-      const recent = resumes
+      const recent = resumes?.checkpoint
         ? await client.call('restoreRecent', {
             execution: results,
             below: resumes.checkpoint,

@@ -304,7 +304,7 @@ export const FILES_PROCESS_OPERATIONS = {
       /** The copy is complete only after `restore`, and `start` follows that. */
       startsLater: z.boolean().optional(),
       /** The earlier execution from whose files this attempt resumes. */
-      resumes: z.strictObject({ execution: z.string(), checkpoint: z.string() }).optional(),
+      resumes: z.strictObject({ execution: z.string(), checkpoint: z.string().optional() }).optional(),
     }),
     /** `folder` is the absolute path of the folder copy. `bytes` counts only the data that was transferred. */
     result: z.strictObject({

@@ -16,9 +16,10 @@ export const LOG_FILE_PATTERN = /\.(csv|tsv|log|jsonl)$|\.tfevents\./
 export async function restoreOtherFiles(
   folder: string,
   left: Pick<StoredFileTree, 'folder' | 'entries' | 'deleted'>,
-  checkpoint: string,
+  checkpoint: string | undefined,
 ): Promise<void> {
-  const isTaken = (path: string): boolean => !isAtOrBelow(path, checkpoint) || LOG_FILE_PATTERN.test(path)
+  const isTaken = (path: string): boolean =>
+    checkpoint === undefined || !isAtOrBelow(path, checkpoint) || LOG_FILE_PATTERN.test(path)
   for (const path of left.deleted)
     if (isTaken(path) && staysInsideFolder(folder, parentOf(path))) removeTree(`${folder}/${path}`)
   for (const entry of filterEntries(left.entries, ({ path }) => isTaken(path))) {

@@ -65,7 +65,9 @@ export class WorkerCopies {
       const record = this.baselines.indexOf(workspace)
       const left = resumes && this.held.find(resumes.execution)
       const greeted = this.greetings.get(execution)
-      const isAnswered = from.opening !== undefined && greeted !== undefined && greeted.old === record.whole
+      // The reply to an earlier hello does not know the revision from which the last attempt began.
+      const isAnswered =
+        !resumes && from.opening !== undefined && greeted !== undefined && greeted.old === record.whole
       this.greetings.delete(execution)
       const filled = await (isUpdate ? updateServerCopy : syncFolderCopy)(
         {
@@ -96,7 +98,7 @@ export class WorkerCopies {
       else await record.barrier.sync()
       workspace.apply({ type: 'filled', execution, atMs, git: filled.git, server })
       if (!request.startsLater) await this.start({ execution })
-      const detail = ' with only its checkpoints, because the files of its last attempt could not be put back'
+      const detail = `${resumes?.checkpoint ? ' with only its checkpoints' : ' afresh'}, because the files of its last attempt could not be put back`
       const lost = notice('files.restarted', { task: 'the task', detail }).map(({ text }) => text)
       const notices = resumes && !isResumed ? { notices: [...(filled.notices ?? []), ...lost] } : {}
       return { ...filled, ...notices, ...this.listNeighbours(workspace) }
