@@ -39,7 +39,7 @@ export class PopuliEnds implements FileEnds {
     await this.source.call('scan', { task: place, folder, also: [], startsAtOnce: true })
     const served = await this.source.serve({ kind: 'sent', task: place })
     const from = { ...served, hosts: ['127.0.0.1'] }
-    const request = { workspace: place, name: 'folder', execution: place, from }
+    const request = { folderId: place, name: 'folder', execution: place, from }
     const filled = await this.target.call('fill', request)
     this.places.set(place, filled.folder)
     await this.source.stopServing(served.id)

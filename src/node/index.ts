@@ -126,7 +126,7 @@ export {
   type TaskSecretStore,
 } from './submitter/task-secrets.ts'
 export { buildTaskView } from './submitter/task-views.ts'
-export { buildTaskWork, checkWorkSize, workspaceIdOf } from './submitter/task-work.ts'
+export { buildTaskWork, checkWorkSize, hashFolderPath } from './submitter/task-work.ts'
 export { createBinaryFrameParser, encodeFrameHeader, readUpTo } from './transport/bytes.ts'
 export { CancellableScheduler } from './transport/ending-scheduler.ts'
 export { fromJson, toJson } from './transport/json.ts'

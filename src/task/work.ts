@@ -13,7 +13,7 @@ const side = z.number().int().min(0).max(LIMITS.terminalSideMax)
 
 /** A folder of the submitter that is uploaded with the command. Files that the command makes or changes in it are downloaded. */
 const filesSchema = z.object({
-  /** A stable id of the submitter's folder, so that later commands from that folder reuse the worker's copy. */
+  /** A stable id of the submitter's folder, so that later commands from that folder reuse the worker's copy. Messages and records call it `workspace`, and the code `folderId`. */
   workspace: z.string().min(1).max(LIMITS.idBytesMax),
   /** The machine that owns the folder, set when another machine (a keeper) submits on its behalf. Both then use the same copy on the worker. */
   owner: z

@@ -68,7 +68,7 @@ export class FilesProcess extends EventEmitter implements DiskUser {
   dispose() {
     this.around.processes.delete(this)
     this.runner?.['store'].log['database']['open']?.close()
-    for (const index of this.runner?.['copies']['baselines']['indexes'].values() ?? []) index.unwatch()
+    for (const index of this.runner?.['workerCopies']['baselines']['indexes'].values() ?? []) index.unwatch()
   }
 
   beforeCall(call: DiskCall) {

@@ -163,8 +163,8 @@ export const FILES_LIMITS = {
   inlineOpeningsMax: 16,
   /** Time without a byte after which a transfer counts as interrupted. The other side may have to read a large folder first. */
   filesSilentMsMax: 60_000,
-  /** Copies of one workspace, for commands that run in the same folder at a time. Above the limit, a command is refused with `limit.exceeded`. */
-  workspaceCopiesMax: 64,
+  /** Copies of one folder, for commands that run in it at a time. Above the limit, a command is refused with `limit.exceeded`. */
+  folderCopiesMax: 64,
   /** Trees that one node offers to others: each of its tasks may have one. Above the limit, new ones are refused with `limit.exceeded`. */
   filesServedMax: 1024,
   /** Connections to the port for files. Above the limit, new ones are closed. */

@@ -103,7 +103,7 @@ function checkBytes(what: string, got: number, max: number): void {
   if (got > max) throw new CodedError('task.too_large', { what, got, max })
 }
 
-export const workspaceIdOf = (folder: string): string =>
+export const hashFolderPath = (folder: string): string =>
   createHash('sha256').update(folder).digest('hex').slice(0, 16)
 
 /** At a keeper, `path` is that of its own store. */
@@ -123,7 +123,7 @@ function describeUpload(
   bytes: number | undefined,
 ): UploadedFolder {
   return {
-    workspace: workspaceIdOf(path),
+    workspace: hashFolderPath(path),
     name: basename(path) || 'root',
     ...(bytes === undefined ? {} : { bytes }),
     ...(inside === undefined ? {} : { inside }),

@@ -42,14 +42,14 @@ test('results are not put back through a link that a later command has made', ()
   const { root, copy, owner } = scene()
   write(root, { 'held/out/planted': '' })
   mkdirSync(join(root, 'notes'))
-  const workspace = {
+  const folderCopy = {
     folder: copy,
     place: '',
     record: '',
     stateFile: (name: string) => join(root, 'notes', name),
   }
   const files = walk(join(root, 'held')).filter((one) => one.kind === 'file')
-  restoreResultsToCopy(workspace, join(root, 'held'), files)
+  restoreResultsToCopy(folderCopy, join(root, 'held'), files)
   expect(readdirSync(join(root, 'held/out'))).toEqual(['planted'])
   expect(readdirSync(owner)).toEqual(['node'])
 })

@@ -17,6 +17,6 @@ export class EarlySetups {
     if (!runsSetup) return
     for (const early of this.unused.values()) early.isOvertaken = true
     if (isAhead) this.unused.set(copy, { variables, isOvertaken: false })
-    for (const old of [...this.unused.keys()].slice(0, -LIMITS.workspaceCopiesMax)) this.unused.delete(old)
+    for (const old of [...this.unused.keys()].slice(0, -LIMITS.folderCopiesMax)) this.unused.delete(old)
   }
 }

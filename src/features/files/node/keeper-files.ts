@@ -13,7 +13,7 @@ import {
   toCodedError,
 } from '../../../base/index.ts'
 import type { TaskView } from '../../../node/control/index.ts'
-import { workspaceIdOf } from '../../../node/index.ts'
+import { hashFolderPath } from '../../../node/index.ts'
 import { KEEPER_CONFLICT_LABEL } from '../core/index.ts'
 import type { FilesClient, FilesOpRequest, FilesOpResult } from '../process/index.ts'
 import type { FolderTask } from './earlier-task-warnings.ts'
@@ -24,7 +24,7 @@ import {
   releaseFilesAndWait,
   requestFileTree,
 } from './tree-requests.ts'
-import { qualifyWorkspaceId } from './worker-files.ts'
+import { qualifyFolderId } from './worker-files.ts'
 
 /** The most batches of results fetched in one download from a version 0.3 keeper. The rest wait for the next download. */
 const ROUNDS_MAX = 3
@@ -69,7 +69,7 @@ export class KeeperFiles {
     use: (folder: string) => Promise<Result>,
   ): Promise<Result> {
     const { client } = this.init
-    const copy = qualifyWorkspaceId(owner, workspace)
+    const copy = qualifyFolderId(owner, workspace)
     const tree = { kind: 'sent', task: taskId } as const
     this.updating.add(copy)
     try {
@@ -100,7 +100,7 @@ export class KeeperFiles {
     report: ReportProgress,
   ): Promise<{ makers: ReadonlySet<string>; gathered: Receipt }> {
     const { client } = this.init
-    const workspace = workspaceIdOf(folder)
+    const workspace = hashFolderPath(folder)
     const request = { task, folder, node: keeper.name, label: KEEPER_CONFLICT_LABEL }
     const gathered: Receipt[] = []
     const roundsMax = isSnapshot ? LIMITS.loggedResultsMax : ROUNDS_MAX

@@ -8,7 +8,7 @@ import type { FilesClient, FilesOpRequest, StoredFilesListing } from '../process
 import type { StoredFilesRequest, StoredFilesView } from '../spec.ts'
 import { FilePeers, type FilePeersInit } from './file-peers.ts'
 import { LIST_KEPT_FILES } from './messages.ts'
-import { findWorkspaceOwner, type WorkerFiles } from './worker-files.ts'
+import { findFolderOwner, type WorkerFiles } from './worker-files.ts'
 
 /** The first cleanup waits until the node has finished starting up. */
 const FIRST_POLL_MS = 60_000
@@ -146,7 +146,7 @@ export class KeptFilesManager {
     return {
       node: this.nodes.nameOf(transport.self),
       copies: copies.map(({ id, name, files, bytes, usedUnixMs, isTaken, isOfServer, isCache }) => {
-        const owner = findWorkspaceOwner(id, peers())
+        const owner = findFolderOwner(id, peers())
         const of = owner && this.nodes.nameOf(owner)
         return { name, of, files, bytes, unusedMs: since(usedUnixMs), isTaken, isOfServer, isCache }
       }),

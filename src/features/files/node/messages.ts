@@ -49,7 +49,7 @@ const treeRequest = z.discriminatedUnion('kind', [
   z.object({
     kind: z.literal('sent'),
     task: id,
-    ended: z.array(id).max(LIMITS.workspaceCopiesMax).optional(),
+    ended: z.array(id).max(LIMITS.folderCopiesMax).optional(),
   }),
   /** The same while the task or array waits, with the results that have arrived so far. */
   z.object({ kind: z.literal('ahead'), task: id }),

@@ -22,7 +22,7 @@ import {
 import type { ServedPaths } from './served-paths.ts'
 import type { TaskInputs } from './task-inputs.ts'
 import type { WorkerFiles } from './worker-files.ts'
-import { qualifyWorkspaceId } from './worker-files.ts'
+import { qualifyFolderId } from './worker-files.ts'
 
 interface ServedFilesInit {
   readonly rpc: Rpc
@@ -115,7 +115,7 @@ export function serveFiles(init: ServedFilesInit): void {
     served.delete(keyOf(tree, from))
     if (tree.kind === 'gathered' && tree.hash !== undefined)
       await client.call('recordDownloaded', {
-        copy: qualifyWorkspaceId(from, tree.workspace),
+        copy: qualifyFolderId(from, tree.workspace),
         hash: tree.hash,
       })
     if (id !== undefined) await client.stopServing(id)
@@ -129,9 +129,9 @@ export function serveFiles(init: ServedFilesInit): void {
 type TaskTree = Exclude<TreeRequest, PathRequest>
 
 function plain(tree: Exclude<TaskTree, { kind: 'checkpoint' | 'ahead' }>, from: PeerId): FileTreeDescriptor {
-  if (tree.kind === 'gathered') return { kind: 'gathered', copy: qualifyWorkspaceId(from, tree.workspace) }
+  if (tree.kind === 'gathered') return { kind: 'gathered', copy: qualifyFolderId(from, tree.workspace) }
   if (tree.kind === 'pending')
-    return { kind: 'pending', copy: qualifyWorkspaceId(from, tree.workspace), after: tree.after }
+    return { kind: 'pending', copy: qualifyFolderId(from, tree.workspace), after: tree.after }
   if (tree.kind === 'sent') return { kind: 'sent', task: tree.task, isForKeeper: true }
   return tree.kind === 'held' ? { kind: 'held', execution: tree.execution } : tree
 }

@@ -4,7 +4,7 @@ import type { ExecutionId } from '../../../base/index.ts'
 import { executionIdOf, type Scheduler, sleep } from '../../../node/index.ts'
 import { KeyedSerialQueue } from '../../../os/index.ts'
 import { type OfferRecord, uploadedFolderOf } from '../../../task/index.ts'
-import type { FilesClient, SyncedWorkspace } from '../process/index.ts'
+import type { FilesClient, SyncedCopy } from '../process/index.ts'
 import { resultsIdOf } from './results-id.ts'
 import { hasSetupEnded } from './setup.ts'
 
@@ -17,7 +17,7 @@ const KEPT_OPEN_MS = 5000
 interface Member {
   readonly array: string
   readonly execution: string
-  readonly copy: SyncedWorkspace
+  readonly copy: SyncedCopy
   readonly filledAt?: number | undefined
   hasStarted: boolean
   isLeaving?: boolean
@@ -39,8 +39,8 @@ export class SharedCopies {
   async enter(
     record: OfferRecord,
     signal: AbortSignal,
-    fill: () => Promise<SyncedWorkspace>,
-  ): Promise<SyncedWorkspace> {
+    fill: () => Promise<SyncedCopy>,
+  ): Promise<SyncedCopy> {
     const { shared, setup } = (record.work && uploadedFolderOf(record.work)) ?? {}
     if (shared === undefined) return fill()
     const [array, execution] = [`${record.submitter} ${shared}`, resultsIdOf(record, record)]
@@ -63,7 +63,7 @@ export class SharedCopies {
     }
   }
 
-  resume(record: OfferRecord, copy: SyncedWorkspace): void {
+  resume(record: OfferRecord, copy: SyncedCopy): void {
     const shared = record.work && uploadedFolderOf(record.work)?.shared
     if (shared === undefined) return
     const [array, execution] = [`${record.submitter} ${shared}`, resultsIdOf(record, record)]

@@ -9,7 +9,7 @@ import type { FilesClient, FilesOpRequest } from '../process/index.ts'
 import type { CopyRequestView } from '../spec.ts'
 import { LOCATE_TASK_PATH } from './messages.ts'
 import { resultsIdOf } from './results-id.ts'
-import { qualifyWorkspaceId } from './worker-files.ts'
+import { qualifyFolderId } from './worker-files.ts'
 
 const TIMEOUT_MS = 15_000
 
@@ -48,12 +48,19 @@ export function createTaskPathResolver({
   placeOf,
 }: TaskPathsInit): (id: TaskId, path: string, use: 'source' | 'target') => Promise<CopyEndpoint> {
   const locate = async (
-    { owner, ...asked }: FilesOpRequest<'locate'> & { readonly owner?: string | undefined },
+    {
+      owner,
+      workspace,
+      ...asked
+    }: Omit<FilesOpRequest<'locate'>, 'folderId'> & {
+      readonly workspace: string
+      readonly owner?: string | undefined
+    },
     submitter: PeerId,
   ): Promise<{ path: string }> => ({
     path: await client.call('locate', {
       ...asked,
-      workspace: qualifyWorkspaceId((owner as PeerId) ?? submitter, asked.workspace),
+      folderId: qualifyFolderId((owner as PeerId) ?? submitter, workspace),
     }),
   })
   rpc.handle(LOCATE_TASK_PATH, locate)

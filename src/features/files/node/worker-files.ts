@@ -36,7 +36,7 @@ import {
   uploadedFolderOf,
 } from '../../../task/index.ts'
 import { ALL_ATTEMPTS_LABEL } from '../core/index.ts'
-import { type FilesClient, type SyncedWorkspace, staysInsideFolder } from '../process/index.ts'
+import { type FilesClient, type SyncedCopy, staysInsideFolder } from '../process/index.ts'
 import { EarlySetups } from './early-setups.ts'
 import type { LastCheckpoints } from './last-checkpoints.ts'
 import { OwedResults } from './owed-results.ts'
@@ -79,13 +79,13 @@ interface WorkerFilesInit extends FileTransferNetwork {
 /** An attempt that has a copy or is receiving one. Who holds a copy is decided by its record in the files process. */
 interface Attempt {
   readonly results: string
-  readonly workspace: string
+  readonly folderId: string
   /** The key of its server. */
   readonly server: string | undefined
   /** Its submitter is no admin, and may read only inside the copy. */
   readonly isConfined: boolean
   readonly checkpoint: string | undefined
-  copy?: Pick<SyncedWorkspace, 'folder' | 'git' | 'keep' | 'copies' | 'remembered'>
+  copy?: Pick<SyncedCopy, 'folder' | 'git' | 'keep' | 'copies' | 'remembered'>
   stopSaving?: StopTimer
   /** Set while the next task of its folder has to wait for its results. */
   collecting?: Promise<unknown>
@@ -94,13 +94,13 @@ interface Attempt {
 export class WorkerFiles implements TaskFiles {
   private readonly init: WorkerFilesInit
   private readonly attempts = new Map<ExecutionId, Attempt>()
-  /** Results that the submitter has not acknowledged and may not know about yet: results id → submitter and workspace. */
+  /** Results that the submitter has not acknowledged and may not know about yet: results id → submitter and folder. */
   private readonly unreleased = new Map<string, string>()
   private readonly shared: SharedCopies
   private readonly owed: OwedResults
   private readonly prefetcher: Prefetcher
   private readonly earlySetups = new EarlySetups()
-  /** For each workspace, the copy in which a setup has run ahead. */
+  /** For each folder, the copy in which a setup has run ahead. */
   private readonly setUpCopies = new Map<string, string>()
 
   constructor(init: WorkerFilesInit) {
@@ -110,12 +110,12 @@ export class WorkerFiles implements TaskFiles {
     this.init = init
   }
 
-  /** The executions and workspaces in use, which cleanup must leave alone. */
-  needs(): { readonly executions: readonly string[]; readonly workspaces: readonly string[] } {
+  /** The executions and folders in use, which cleanup must leave alone. */
+  needs(): { readonly executions: readonly string[]; readonly folderIds: readonly string[] } {
     const attempts = [...this.attempts.values()]
     return {
       executions: [...attempts.map(({ results }) => results), ...this.owed.list()],
-      workspaces: attempts.map(({ workspace }) => workspace),
+      folderIds: attempts.map(({ folderId }) => folderId),
     }
   }
 
@@ -163,7 +163,7 @@ export class WorkerFiles implements TaskFiles {
   prefetch(record: OfferRecord, report: ReportProgress, signal: AbortSignal): Promise<void> {
     const folder = {
       id: this.prefetchIdOf(record),
-      workspace: this.workspaceOf(record),
+      folderId: this.folderIdOf(record),
       name: folderOf(record).name,
     }
     return this.prefetcher.fetch(record, folder, report, signal)
@@ -212,11 +212,11 @@ export class WorkerFiles implements TaskFiles {
 
   /** A task can get the GPUs of one whose results are still being collected, and has to see those (promise P12). */
   private async followEarlierTasks(record: OfferRecord, signal: AbortSignal): Promise<void> {
-    const workspace = this.workspaceOf(record)
-    const earlier = [...this.attempts.values()].filter((one) => one.workspace === workspace)
+    const folderId = this.folderIdOf(record)
+    const earlier = [...this.attempts.values()].filter((one) => one.folderId === folderId)
     await untilAborted(Promise.allSettled(earlier.map(({ collecting }) => collecting)), signal)
-    const copy = this.setUpCopies.get(workspace)
-    this.setUpCopies.delete(workspace)
+    const copy = this.setUpCopies.get(folderId)
+    this.setUpCopies.delete(folderId)
     // Any other copy runs the setup again.
     if (copy !== undefined && !keepsCopy(record.resources))
       await this.claim(record, copy).catch(() => undefined)
@@ -252,12 +252,12 @@ export class WorkerFiles implements TaskFiles {
 
   /** A setup that has made results runs again in the attempt, which delivers them. */
   private async finishSetup(record: OfferRecord): Promise<undefined> {
-    const { workspace, results: execution, copy } = this.reserve(record)
+    const { folderId, results: execution, copy } = this.reserve(record)
     try {
       await this.init.client.call('collect', { execution, isEarlySetup: true })
       if (copy === undefined) return
       if (this.setUpCopies.size >= LIMITS.workerPreparationsMax) this.setUpCopies.clear()
-      this.setUpCopies.set(workspace, copy.folder)
+      this.setUpCopies.set(folderId, copy.folder)
     } finally {
       await this.init.client.call('deleteResults', { execution }).finally(() => this.forget(record))
     }
@@ -359,7 +359,7 @@ export class WorkerFiles implements TaskFiles {
 
   private addUnreleased(execution: string, record: OfferRecord): void {
     this.unreleased.set(execution, originOf(record))
-    for (const old of [...this.unreleased.keys()].slice(0, -LIMITS.workspaceCopiesMax))
+    for (const old of [...this.unreleased.keys()].slice(0, -LIMITS.folderCopiesMax))
       this.unreleased.delete(old)
   }
 
@@ -414,11 +414,11 @@ export class WorkerFiles implements TaskFiles {
   ): Promise<readonly string[]> {
     const { client } = this.init
     const { name, checkpoint, shared } = folderOf(record)
-    const { workspace: id, results } = this.reserve(record)
+    const { folderId, results } = this.reserve(record)
     const filled = await this.shared.enter(record, signal, async () => {
       const kept =
         (shared !== undefined || keepsCopy(record.resources)) &&
-        (await client.call('reenter', { workspace: id, execution: results }))
+        (await client.call('reenter', { folderId, execution: results }))
       if (kept) return { ...kept, files: 0, bytes: 0 }
       const ended = [...this.unreleased].flatMap(([execution, origin]) =>
         origin === originOf(record) ? execution : [],
@@ -428,7 +428,7 @@ export class WorkerFiles implements TaskFiles {
         ? ({ kind: 'ahead', task } as const)
         : ({ kind: 'sent', task, ended } as const)
       // With checkpoints, the hello depends on the answer, which names the attempt that is resumed.
-      const copyRequest = { workspace: id, name, execution: results, server: this.serverOf(record) }
+      const copyRequest = { folderId, name, execution: results, server: this.serverOf(record) }
       const greeting = checkpoint === undefined && (await client.call('greet', copyRequest))
       const hello = greeting ? Buffer.from(greeting, 'base64') : undefined
       const answer = await untilAborted(requestFileTree(this.init, record.submitter, tree, hello), signal)
@@ -497,33 +497,33 @@ export class WorkerFiles implements TaskFiles {
   /** Reserves one copy for the task's next `bring`. @returns false while a task has it whose copy this one does not share. */
   async claim(record: OfferRecord, copy: string): Promise<boolean> {
     const request = {
-      workspace: this.reserve(record).workspace,
+      folderId: this.reserve(record).folderId,
       execution: resultsIdOf(record, record),
       copy,
     }
     return this.shared.hasMembers(record) || (await this.init.client.call('claim', request))
   }
 
-  private workspaceOf(record: OfferRecord): string {
-    const { workspace, owner } = folderOf(record)
+  private folderIdOf(record: OfferRecord): string {
+    const { workspace: folderId, owner } = folderOf(record)
     // Trust `owner` only from an admin: only keepers submit on behalf of another machine, and keepers are admins.
-    return qualifyWorkspaceId(
+    return qualifyFolderId(
       owner && this.init.isAdmin?.(record.submitter) ? owner : record.submitter,
-      workspace,
+      folderId,
     )
   }
 
   /** A keeper and the folder's owner can each have a task prepared. */
   private prefetchIdOf(record: OfferRecord): string {
-    return `${this.workspaceOf(record)}-from-${ownerMark(record.submitter)}`
+    return `${this.folderIdOf(record)}-from-${ownerMark(record.submitter)}`
   }
 
-  /** Protects the task's workspace from eviction. */
+  /** Protects the task's copies from eviction. */
   private reserve(record: OfferRecord): Attempt {
     const { checkpoint } = folderOf(record)
     const attempt = this.attempts.get(executionIdOf(record)) ?? {
       results: resultsIdOf(record, record),
-      workspace: this.workspaceOf(record),
+      folderId: this.folderIdOf(record),
       server: this.serverOf(record),
       isConfined: this.init.isAdmin?.(record.submitter) === false,
       checkpoint,
@@ -549,11 +549,11 @@ const isArrayMember = ({ work }: OfferRecord): boolean =>
 const originOf = ({ submitter, work }: OfferRecord): string =>
   `${submitter} ${work && uploadedFolderOf(work)?.workspace}`
 
-/** Prefixes the workspace id with its submitter, because two machines may have a folder of the same name. */
-export const qualifyWorkspaceId = (submitter: PeerId, workspace: string): string =>
-  `${ownerMark(submitter)}-${workspace}`
+/** Prefixes the id of a folder with its submitter, because two machines may have a folder of the same name. */
+export const qualifyFolderId = (submitter: PeerId, folderId: string): string =>
+  `${ownerMark(submitter)}-${folderId}`
 const ownerMark = (submitter: PeerId): string => submitter.slice(-12)
 
-/** Finds the node that owns a workspace's original folder. */
-export const findWorkspaceOwner = (workspace: string, peers: readonly PeerId[]): PeerId | undefined =>
-  peers.find((peer) => workspace.startsWith(`${ownerMark(peer)}-`))
+/** Finds the node that owns the original folder of a copy. */
+export const findFolderOwner = (folderId: string, peers: readonly PeerId[]): PeerId | undefined =>
+  peers.find((peer) => folderId.startsWith(`${ownerMark(peer)}-`))

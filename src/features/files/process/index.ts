@@ -19,7 +19,7 @@ export {
   type ScanSummary,
   type ServedTreeAccess,
   type StoredFilesListing,
-  type SyncedWorkspace,
+  type SyncedCopy,
   servedTreeAccessSchema,
   type TransferSource,
 } from './operations.ts'

@@ -5,12 +5,12 @@ import { ResultCollection } from './copies/collection.ts'
 import { recordRefs } from './copies/commits.ts'
 import { CopyBaselines } from './copies/copy-baselines.ts'
 import { CopyTrees } from './copies/copy-trees.ts'
+import { FolderCopies } from './copies/folder-copies.ts'
 import { HeldResults } from './copies/held-results.ts'
 import { PrefetchedFiles } from './copies/prefetched-files.ts'
 import { RecentResults } from './copies/recent-results.ts'
 import { hasFiles, sizeOnDisk, TaskFileStorage } from './copies/task-file-storage.ts'
 import { WorkerCopies } from './copies/worker-copies.ts'
-import { Workspaces } from './copies/workspaces.ts'
 import { DatasetCopies } from './datasets/dataset-copies.ts'
 import { buildDatasetTree, inspectDataset } from './datasets/source.ts'
 import { mapDiskError } from './disk.ts'
@@ -63,10 +63,10 @@ export class FilesOperationRunner {
   private readonly folder: string
   private readonly store: FolderSnapshotStore
   private readonly folders: TaskFolders
-  private readonly workspaces: Workspaces
+  private readonly copies: FolderCopies
   private readonly collection: ResultCollection
   private readonly trees: CopyTrees
-  private readonly copies: WorkerCopies
+  private readonly workerCopies: WorkerCopies
   private readonly prefetched: PrefetchedFiles
   private readonly keeperCopies: KeeperCopies
   private readonly downloads: Downloads
@@ -87,25 +87,25 @@ export class FilesOperationRunner {
     scan: (request) => this.scan(request),
     edits: (request) => new Snapshots(this.store).edits(request),
     addDependencies: ({ task, ranges }) => this.folders.addDependencies(task, ranges),
-    reenter: (request) => this.copies.reenter(request),
+    reenter: (request) => this.workerCopies.reenter(request),
     deleteServerCopy: (request) => this.kept.deleteServerCopy(request),
     deleteResults: (request) => this.kept.deleteResults(request),
-    acknowledge: (request) => this.copies.acknowledge(request),
-    release: (request) => this.copies.release(request),
-    start: (request) => this.copies.start(request),
-    recordRefs: ({ execution }) => recordRefs(this.workspaces.get(execution), execution),
-    claim: (request) => this.workspaces.claim(request),
-    join: (request) => this.copies.join(request),
+    acknowledge: (request) => this.workerCopies.acknowledge(request),
+    release: (request) => this.workerCopies.release(request),
+    start: (request) => this.workerCopies.start(request),
+    recordRefs: ({ execution }) => recordRefs(this.copies.get(execution), execution),
+    claim: (request) => this.copies.claim(request),
+    join: (request) => this.workerCopies.join(request),
     receiveSnapshot: (request, running) => receiveSnapshot(this.store, request, running),
     bringPending: (request, running) => this.downloads.bringPending(request, running),
     readReceipt: (request) => readReceipt(this.store.log, request),
     serve: (tree) => this.offer(tree as FileTreeDescriptor),
     open: ({ id, hello }) => this.server.open(id, Buffer.from(hello, 'base64'))?.toString('base64') ?? null,
-    greet: (request) => Buffer.from(this.copies.greet(request)).toString('base64'),
+    greet: (request) => Buffer.from(this.workerCopies.greet(request)).toString('base64'),
     stopServing: ({ id }) => this.stopServing(id),
     prefetch: (request, running) => this.prefetched.fetch(request, running),
     fill: (request, running) =>
-      this.copies
+      this.workerCopies
         .fill(request, running, this.prefetched.open(request.prefetched, request.name))
         .then((filled) => {
           keepDiskReserve(this.folder)
@@ -114,8 +114,8 @@ export class FilesOperationRunner {
     updateKeeperCopy: (request, running) => this.keeperCopies.update(request, running),
     bringGathered: (request, running) => downloadGatheredResults(this.downloads, request, running),
     recordDownloaded: (request) => this.keeperCopies.recordDownloaded(request),
-    restore: (request, running) => this.copies.restore(request, running),
-    saveCheckpoints: (request) => this.copies.saveCheckpoints(request),
+    restore: (request, running) => this.workerCopies.restore(request, running),
+    saveCheckpoints: (request) => this.workerCopies.saveCheckpoints(request),
     collect: (request) => {
       releaseDiskReserveIfFull(this.folder)
       return this.collection.collect(request)
@@ -127,7 +127,7 @@ export class FilesOperationRunner {
         .listMade(request)
         .map((one) => ({ path: one.path, size: 'size' in one ? one.size : 0, mtimeMs: one.mtimeMs ?? 0 })),
     bringLive: (request, running) => downloadLiveFiles(this.downloads, request, running),
-    restoreRecent: (request) => this.copies.restoreRecent(request),
+    restoreRecent: (request) => this.workerCopies.restoreRecent(request),
     placeCheckpoints: (request) => this.downloads.placeCheckpoints(request),
     copyResults: (request) => (request.restores ? restoreDisplaced : copyStoredResults)(this.store, request),
     copyInputs: (request) => copyStoredInputs(this.store, request),
@@ -166,17 +166,17 @@ export class FilesOperationRunner {
     tryOrUndefined(() => makeFolderSync(folder))
     this.store = new FolderSnapshotStore(folder)
     this.folders = new TaskFolders(this.store)
-    this.workspaces = new Workspaces(join(folder, 'workspaces'))
+    this.copies = new FolderCopies(join(folder, 'workspaces'))
     const [baselines, held, recent] = [
       new CopyBaselines(folder),
       new HeldResults(join(folder, 'held')),
       new RecentResults(),
     ]
-    this.copies = new WorkerCopies(this.workspaces, baselines, held, recent)
-    this.collection = new ResultCollection(this.workspaces, baselines, held, recent)
-    this.trees = new CopyTrees(this.workspaces, baselines, held)
-    this.prefetched = new PrefetchedFiles(join(folder, 'prefetched'), this.workspaces, baselines, held)
-    this.kept = new TaskFileStorage(folder, this.workspaces, held, this.prefetched)
+    this.workerCopies = new WorkerCopies(this.copies, baselines, held, recent)
+    this.collection = new ResultCollection(this.copies, baselines, held, recent)
+    this.trees = new CopyTrees(this.copies, baselines, held)
+    this.prefetched = new PrefetchedFiles(join(folder, 'prefetched'), this.copies, baselines, held)
+    this.kept = new TaskFileStorage(folder, this.copies, held, this.prefetched)
     this.keeperCopies = new KeeperCopies(folder, this.store.placed)
     this.checkpoints = new Checkpoints(join(folder, 'checkpoints'))
     this.downloads = new Downloads(this.store, this.folders, this.checkpoints, held)
@@ -228,7 +228,7 @@ export class FilesOperationRunner {
 
   private async offer(tree: FileTreeDescriptor): Promise<FilesOpResult<'serve'>> {
     // Otherwise a power cut could leave the worker with an older checkpoint than its submitter has.
-    if (tree.kind === 'complete') await this.copies.saveCheckpoints(tree)
+    if (tree.kind === 'complete') await this.workerCopies.saveCheckpoints(tree)
     const sync = this.store.begin()
     const served = { ...(tree.kind === 'sent' && this.update(tree)), ...(await this.serve(tree)) }
     // The request has acknowledged a result, which the owner's next snapshot will include.

@@ -266,10 +266,10 @@ export const FILES_PROCESS_OPERATIONS = {
   },
   /** Replies to the hello for a served tree. Both are in base64. */
   open: { request: z.strictObject({ id: z.string(), hello: z.string() }), result: z.string().nullable() },
-  /** Takes a workspace for `fill`. @returns the hello of its transfer. */
+  /** Takes a copy for `fill`. @returns the hello of its transfer. */
   greet: {
     request: z.strictObject({
-      workspace: z.string(),
+      folderId: z.string(),
       name: z.string(),
       execution: z.string(),
       server: z.string().optional(),
@@ -277,21 +277,21 @@ export const FILES_PROCESS_OPERATIONS = {
     result: z.string(),
   },
   stopServing: { request: z.strictObject({ id: z.string() }), result: z.null() },
-  /** Fetches the files of a waiting task that no copy of `workspace` has, unless they exceed `bytesMax` or their share of the disk. */
+  /** Fetches the files of a waiting task that no copy of `folderId` has, unless they exceed `bytesMax` or their share of the disk. */
   prefetch: {
     request: z.strictObject({
       id: z.string(),
-      workspace: z.string(),
+      folderId: z.string(),
       name: z.string(),
       from: sourceSchema,
       bytesMax: z.number().optional(),
     }),
     result: z.strictObject({ missingBytes: z.number() }),
   },
-  /** Updates a workspace to match the tree that the submitter serves. It can be repeated after `release`. */
+  /** Updates a copy to match the tree that the submitter serves. It can be repeated after `release`. */
   fill: {
     request: z.strictObject({
-      workspace: z.string(),
+      folderId: z.string(),
       name: z.string(),
       execution: z.string(),
       from: sourceSchema,
@@ -327,13 +327,13 @@ export const FILES_PROCESS_OPERATIONS = {
   deleteResults: ofExecution,
   /** The copy that an execution still holds with the files of earlier attempts or other array members, if there is one. */
   reenter: {
-    request: z.strictObject({ workspace: z.string().optional(), execution: z.string() }),
+    request: z.strictObject({ folderId: z.string().optional(), execution: z.string() }),
     result: z.strictObject({ folder: z.string(), git: gitStateSchema.optional(), ...neighbours }).nullable(),
   },
   deleteServerCopy: { request: z.strictObject({ server: z.string() }), result: z.null() },
   /** Reserves a copy for the next `fill` of an execution, unless another one has it. */
   claim: {
-    request: z.strictObject({ workspace: z.string(), execution: z.string(), copy: z.string() }),
+    request: z.strictObject({ folderId: z.string(), execution: z.string(), copy: z.string() }),
     result: z.boolean(),
   },
   /** Lets `execution` share the folder copy of the execution `beside`, unless it still holds another one from a failed try. */
@@ -402,7 +402,7 @@ export const FILES_PROCESS_OPERATIONS = {
     request: z.strictObject({ execution: z.string(), below: z.string() }),
     result: z.null(),
   },
-  /** Moves what a command has made or changed out of its workspace. All its processes must have exited. */
+  /** Moves what a command has made or changed out of its copy. All its processes must have exited. */
   collect: {
     /** `hasExited`: the command exited by itself instead of being killed, so its files are complete. */
     request: z.strictObject({
@@ -432,7 +432,7 @@ export const FILES_PROCESS_OPERATIONS = {
   },
   /** Resolves a path of an execution to its current location: in the folder copy, or among the held results. */
   locate: {
-    request: z.strictObject({ workspace: z.string(), execution: z.string(), path: z.string() }),
+    request: z.strictObject({ folderId: z.string(), execution: z.string(), path: z.string() }),
     result: z.string(),
   },
   bringHome: {
@@ -594,9 +594,9 @@ export const FILES_PROCESS_OPERATIONS = {
   /** Deletes expired files, and evicts copies if space is short. */
   cleanUp: {
     request: z.strictObject({
-      /** The executions that are using or receiving a folder copy, and their workspace ids. Cleanup leaves these alone. */
+      /** The executions that are using or receiving a folder copy, and their folder ids. Cleanup leaves these alone. */
       executions: paths,
-      workspaces: paths,
+      folderIds: paths,
       /** Tasks that still need the manifest of their uploaded folder. */
       tasks: paths,
       /** The subset of `tasks` that may still start. */
@@ -635,8 +635,8 @@ type Sent<Value> = Value extends readonly (infer Item)[]
 
 export type ScanRequest = FilesOpRequest<'scan'>
 export type ScanSummary = FilesOpResult<'scan'>
-export type WorkspaceSyncRequest = FilesOpRequest<'fill'>
-export type SyncedWorkspace = FilesOpResult<'fill'>
+export type CopySyncRequest = FilesOpRequest<'fill'>
+export type SyncedCopy = FilesOpResult<'fill'>
 export type CollectedResults = FilesOpResult<'collect'>
 export type ResultDownloadRequest = FilesOpRequest<'bringHome'>
 export type CopyRequest = FilesOpRequest<'copy'>

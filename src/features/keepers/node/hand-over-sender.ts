@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { CodedError, LIMITS, type PeerId, type TaskId, toCodedError } from '../../../base/index.ts'
 import type { FileTransferProgress, RunRequest, TaskView } from '../../../node/control/index.ts'
 import type { TaskSecretStore } from '../../../node/index.ts'
-import { READ_CLOCK, type StopTimer, type Submission, sleep, workspaceIdOf } from '../../../node/index.ts'
+import { hashFolderPath, READ_CLOCK, type StopTimer, type Submission, sleep } from '../../../node/index.ts'
 import { SerialQueue } from '../../../os/index.ts'
 import { redactSecretSources } from '../../../task/index.ts'
 import {
@@ -466,7 +466,7 @@ export class KeeperHandOverSender {
     const { taskId } = task
     const isNew = this.entries.get(taskId) === undefined && !this.init.own(taskId)
     const like =
-      isNew && entries.findLast(({ folder }) => workspace === (folder && workspaceIdOf(folder.path)))
+      isNew && entries.findLast(({ folder }) => workspace === (folder && hashFolderPath(folder.path)))
     if (like) {
       const folder = like.folder && { path: like.folder.path, isSnapshot }
       await this.entries.put({

@@ -26,11 +26,11 @@ import {
   checkWorkSize,
   createNoSuchNodeError,
   type Host,
+  hashFolderPath,
   NO_SECRETS,
   sleep,
   storeSecretsAndSubmit,
   unpredictableTaskIds,
-  workspaceIdOf,
 } from '../../../node/index.ts'
 import { findUsedOptions, requiredFeature } from '../../../node/task-options/index.ts'
 import { isTransientReason } from '../../../placement/index.ts'
@@ -536,7 +536,7 @@ export class HandOverStarter {
         },
       },
       files: folder && {
-        workspace: workspaceIdOf(folder.path),
+        workspace: hashFolderPath(folder.path),
         isSnapshot,
         wanted: sent?.leftOut.filter(isNeeded).map(({ path }) => path) ?? [],
       },

@@ -59,7 +59,7 @@ function nodeAt(self: PeerId, network: VirtualNetwork): KeptFilesManager {
     isTooOld: () => false,
     unfinishedTasks: () => [],
     peers: () => [...NAMES.keys()],
-    needs: () => ({ executions: ['7-1-key'], workspaces: ['copy'] }),
+    needs: () => ({ executions: ['7-1-key'], folderIds: ['copy'] }),
     openTasks: () => ['9' as TaskId],
     events: { record: (event) => events.push(event) },
     client: {
@@ -114,7 +114,7 @@ it('2 nodes: a node that does not lend itself shows nothing and deletes nothing'
 
 it('2 nodes: all copies that no command needs are deleted when a user says so', async () => {
   expect(await ask(true)).toMatchObject({ deleted: { copies: 1, bytes: 10 } })
-  expect(cleanUps).toMatchObject([{ executions: ['7-1-key'], workspaces: ['copy'], tasks: ['9'] }])
+  expect(cleanUps).toMatchObject([{ executions: ['7-1-key'], folderIds: ['copy'], tasks: ['9'] }])
 })
 
 it('1 node: looks every hour, and records results that nobody has fetched in time', async () => {

@@ -37,7 +37,7 @@ const placed = (): Map<string, FileStamps> =>
   new Map(walk(folder).flatMap((entry) => (entry.kind === 'file' ? [[entry.path, entry]] : [])))
 const paths = (entries: readonly { path: string }[]): string[] => entries.map(({ path }) => path)
 
-test('new and changed files are moved out of the workspace, and the others stay', () => {
+test('new and changed files are moved out of the copy, and the others stay', () => {
   for (const path of ['train.py', 'notes.md', 'old.csv']) write(path)
   const before = placed()
   write('notes.md', 'changed')

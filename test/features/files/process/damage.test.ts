@@ -65,7 +65,7 @@ async function handOver() {
 
 const fillFromKeeper = (task: string) =>
   mesh.served('nas', { kind: 'sent', task }, (from) =>
-    mesh.call('attic', 'fill', { workspace: 'copy', name: 'project', execution: task, from }),
+    mesh.call('attic', 'fill', { folderId: 'copy', name: 'project', execution: task, from }),
   )
 
 async function runBehindKeeper(command: (copy: string) => void) {

@@ -193,7 +193,7 @@ test('displaced files expire after 30 days of the node, except a database', asyn
     const clockSpans = [{ fromUnixMs: Date.now() - 1000, toUnixMs: Date.now() + ms }]
     await mesh.call('desk', 'cleanUp', {
       executions: [],
-      workspaces: [],
+      folderIds: [],
       tasks: [],
       copiesMin: 0,
       clockSpans,

@@ -8,7 +8,7 @@ import type {
   FilesOpResult,
   FileTreeDescriptor,
   OperationName,
-  SyncedWorkspace,
+  SyncedCopy,
   TransferSource,
 } from '../../../../src/features/files/process/operations.ts'
 import { helloForNewTree } from '../../../../src/features/files/process/transfer/wire.ts'
@@ -20,7 +20,7 @@ type ScanOptions = Partial<FilesOpRequest<'scan'>>
 
 const RUNNING = { signal: new AbortController().signal, report: () => undefined }
 
-export interface Begun extends SyncedWorkspace {
+export interface Begun extends SyncedCopy {
   readonly task: string
   readonly worker: Worker
   readonly partOf: string | undefined
@@ -82,14 +82,14 @@ export class Household {
   async begin(
     worker: Worker,
     { task, partOf, server }: { task: string; partOf?: string; server?: string },
-    workspace = 'desk-project',
+    folderId = 'desk-project',
   ): Promise<Begun> {
-    const request = { workspace, name: 'project', execution: task, server, isMember: partOf !== undefined }
+    const request = { folderId, name: 'project', execution: task, server, isMember: partOf !== undefined }
     const filled = await this.served(
       'desk',
       { kind: 'sent', task, partOf },
       (from) => this.call(worker, 'fill', { ...request, from }),
-      await this.call(worker, 'greet', { workspace, name: 'project', execution: task, server }),
+      await this.call(worker, 'greet', { folderId, name: 'project', execution: task, server }),
     )
     return { ...filled, task, partOf, worker }
   }
@@ -101,7 +101,7 @@ export class Household {
   /** The worker loses its power, and cleans up after its start. @param running what has begun there since. */
   async reboot(worker: Worker, running: readonly string[] = []): Promise<void> {
     this.restart(worker)
-    await this.call(worker, 'cleanUp', { executions: running, workspaces: [], tasks: [], copiesMin: 0 })
+    await this.call(worker, 'cleanUp', { executions: running, folderIds: [], tasks: [], copiesMin: 0 })
   }
 
   /** @param isReleased whether the worker hears that its results are home. */

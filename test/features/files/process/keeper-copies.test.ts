@@ -33,7 +33,7 @@ class Kept extends Household {
   }
 
   cleanUp(folders: string[] = []) {
-    return this.call('nas', 'cleanUp', { executions: [], workspaces: [], tasks: [], folders, copiesMin: 1 })
+    return this.call('nas', 'cleanUp', { executions: [], folderIds: [], tasks: [], folders, copiesMin: 1 })
   }
 }
 
@@ -222,7 +222,7 @@ test('a folder with the name `setup` can be used', async () => {
   write(mesh.folder, { f: 'f' })
   const { task } = await mesh.submit()
   const { folder } = await mesh.served('desk', { kind: 'sent', task }, (from) =>
-    mesh.call('attic', 'fill', { workspace: 'w', name: 'setup', execution: task, from }),
+    mesh.call('attic', 'fill', { folderId: 'w', name: 'setup', execution: task, from }),
   )
   write(folder, { g: 'g' })
 

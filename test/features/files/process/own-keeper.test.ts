@@ -14,7 +14,7 @@ test('a worker that is its own keeper delivers results of which no second copy f
     mesh.call('nas', 'receiveSnapshot', { task, copy: 'copy', name: 'project', from, wanted: [] }),
   )
   const copy = await mesh.served('nas', { kind: 'sent', task }, (from) =>
-    mesh.call('nas', 'fill', { workspace: 'copy', name: 'project', execution: task, from }),
+    mesh.call('nas', 'fill', { folderId: 'copy', name: 'project', execution: task, from }),
   )
   write(copy.folder, { 'model.pt': model, 'logs/last': 'done' })
   await mesh.call('nas', 'collect', { execution: task })

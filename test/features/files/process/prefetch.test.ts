@@ -49,6 +49,6 @@ it('prefetched files are listed and evicted like copies', async () => {
   expect((await pair.target.call('kept', {})).copies).toContainEqual(
     expect.objectContaining({ name: 'project (fetched ahead)', files: 3 }),
   )
-  await pair.target.cleanUp({ executions: [], workspaces: [], tasks: [], copiesMin: 1000 })
+  await pair.target.cleanUp({ executions: [], folderIds: [], tasks: [], copiesMin: 1000 })
   expect((await pair.fill(from)).bytes).toBeGreaterThanOrEqual(SIZE)
 })

@@ -10,7 +10,7 @@ test('the copy of a task with --restart always outlasts a cleanup and an interru
   const execution = '42-all-proof'
   write(pair.folder, { sent: 'a' })
   expect(await target.call('reenter', { execution })).toBeNull()
-  const request = { workspace: 'notes', name: 'notes', execution, from: await pair.offer() }
+  const request = { folderId: 'notes', name: 'notes', execution, from: await pair.offer() }
   const { folder } = await target.call('fill', request)
   write(folder, { notebook: 'b' })
   const beginSetup = () => {
@@ -20,7 +20,7 @@ test('the copy of a task with --restart always outlasts a cleanup and an interru
   await expect.poll(beginSetup).toBeGreaterThan(statSync(join(folder, 'notebook')).ctimeMs)
   write(folder, { '.venv/pyvenv.cfg': 'half' })
 
-  await target.call('cleanUp', { executions: [], workspaces: [], tasks: [], copiesMin: 9 })
+  await target.call('cleanUp', { executions: [], folderIds: [], tasks: [], copiesMin: 9 })
   expect(await target.call('reenter', { execution })).toMatchObject({ folder })
   expect(['sent', 'notebook', '.venv'].filter((name) => existsSync(join(folder, name)))).toEqual([
     'sent',
@@ -35,7 +35,7 @@ test('a file that was made under a kept path makes way for an upload, and the ta
   const fill = async (task: string, keep: string[]) => {
     await pair.source.call('scan', { task, folder: pair.folder, also: [], keep })
     const from = { ...(await pair.source.serve({ kind: 'sent', task })), hosts: ['127.0.0.1'] }
-    return pair.target.call('fill', { workspace: 'app', name: 'app', execution: `${task}-1`, from })
+    return pair.target.call('fill', { folderId: 'app', name: 'app', execution: `${task}-1`, from })
   }
   write(pair.folder, { sent: 'a' })
   const { folder } = await fill('1', ['build'])

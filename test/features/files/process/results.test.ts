@@ -82,7 +82,7 @@ test('snapshots share what has not changed, and go after their tasks when space 
     const clockSpans = [{ fromUnixMs: 0, toUnixMs: Date.now() + LIMITS.reusedRecordsKeptMs }]
     await mesh.call('desk', 'cleanUp', {
       executions: [],
-      workspaces: [],
+      folderIds: [],
       tasks: [],
       copiesMin: 1,
       clockSpans,

@@ -70,21 +70,21 @@ test('a folder that nobody changed meanwhile becomes as the command has left its
       steps,
       (first, command) => {
         const at = join(space, `${rounds++}`)
-        const [folder, workspace, held, staging] = ['home', 'work', 'held', 'staging'].map((name) =>
+        const [folder, copy, held, staging] = ['home', 'work', 'held', 'staging'].map((name) =>
           join(at, name),
         ) as [string, string, string, string]
         mkdirSync(folder, { recursive: true })
         follow(folder, first)
         const { entries } = scanFolder(folder, [])
-        cpSync(folder, workspace, { recursive: true, verbatimSymlinks: true })
+        cpSync(folder, copy, { recursive: true, verbatimSymlinks: true })
         const placed = new Map(
           entries.flatMap(({ kind, path }) =>
-            kind === 'folder' ? [] : [[path, lstatSync(join(workspace, path))]],
+            kind === 'folder' ? [] : [[path, lstatSync(join(copy, path))]],
           ),
         )
-        follow(workspace, command)
-        const wanted = contentOf(workspace)
-        const results = collectResults(workspace, placed, held)
+        follow(copy, command)
+        const wanted = contentOf(copy)
+        const results = collectResults(copy, placed, held)
         cpSync(held, staging, { recursive: true, verbatimSymlinks: true })
         // No file is fresh, because nobody changes it any more.
         const sent = new Map(entries.map((entry) => [entry.path, { ...entry, isFresh: false }]))

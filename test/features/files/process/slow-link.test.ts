@@ -75,7 +75,7 @@ test('a reply for a tree that was opened again since is refused, because the num
   const home = new Household()
   write(home.folder, { 'data.bin': randomBytes(MiB) })
   const { task } = await home.submit()
-  const request = { workspace: 'desk-project', name: 'project', execution: task }
+  const request = { folderId: 'desk-project', name: 'project', execution: task }
   const hello = await home.call('attic', 'greet', request)
   const fill = home.served(
     'desk',

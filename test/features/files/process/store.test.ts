@@ -33,7 +33,7 @@ import { write } from './support.ts'
 const DATA = randomBytes(2_000_000)
 const read = (folder: string, path: string) => readFileSync(join(folder, path), 'utf8')
 const evict = (mesh: Household) =>
-  mesh.call('desk', 'cleanUp', { executions: [], workspaces: [], tasks: [], copiesMin: 1 })
+  mesh.call('desk', 'cleanUp', { executions: [], folderIds: [], tasks: [], copiesMin: 1 })
 
 test('E7: data is not sent again after a command without it', async () => {
   const mesh = new Household()

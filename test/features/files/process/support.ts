@@ -19,7 +19,7 @@ import {
   type FilesOpResult,
   type FileTreeDescriptor,
   type Progress,
-  type SyncedWorkspace,
+  type SyncedCopy,
   type TransferSource,
 } from '../../../../src/features/files/process/index.ts'
 
@@ -96,8 +96,8 @@ export class Pair {
   async fill(
     from: TransferSource,
     { execution = 'first', report = () => undefined, signal }: Options = {},
-  ): Promise<SyncedWorkspace> {
-    const request = { workspace: this.id, name: 'project', execution: this.execution(execution), from }
+  ): Promise<SyncedCopy> {
+    const request = { folderId: this.id, name: 'project', execution: this.execution(execution), from }
     await this.target.call('release', { execution: request.execution })
     return this.target.call('fill', { ...request, prefetched: `${this.id}-ahead` }, { report, signal })
   }
@@ -105,7 +105,7 @@ export class Pair {
   prefetch(from: TransferSource, bytesMax?: number): Promise<FilesOpResult<'prefetch'>> {
     return this.target.call('prefetch', {
       id: `${this.id}-ahead`,
-      workspace: this.id,
+      folderId: this.id,
       name: 'project',
       from,
       bytesMax,
@@ -133,7 +133,7 @@ export class Pair {
   }
 
   /** Scans the folder and sends it. */
-  async send(options: Options = {}): Promise<SyncedWorkspace> {
+  async send(options: Options = {}): Promise<SyncedCopy> {
     const from = await this.offer()
     try {
       return await this.fill(from, options)

@@ -4,10 +4,10 @@ import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { DAY_MS, LIMITS } from '../../../../src/base/index.ts'
 import { CopyBaselines } from '../../../../src/features/files/process/copies/copy-baselines.ts'
+import { FolderCopies } from '../../../../src/features/files/process/copies/folder-copies.ts'
 import { HeldResults } from '../../../../src/features/files/process/copies/held-results.ts'
 import { PrefetchedFiles } from '../../../../src/features/files/process/copies/prefetched-files.ts'
 import { TaskFileStorage } from '../../../../src/features/files/process/copies/task-file-storage.ts'
-import { Workspaces } from '../../../../src/features/files/process/copies/workspaces.ts'
 
 let folder: string
 let held: HeldResults
@@ -16,12 +16,12 @@ let kept: TaskFileStorage
 beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), 'populi-kept-'))
   held = new HeldResults(join(folder, 'held'))
-  const workspaces = new Workspaces(join(folder, 'workspaces'))
+  const copies = new FolderCopies(join(folder, 'workspaces'))
   kept = new TaskFileStorage(
     folder,
-    workspaces,
+    copies,
     held,
-    new PrefetchedFiles(join(folder, 'prefetched'), workspaces, new CopyBaselines(folder), held),
+    new PrefetchedFiles(join(folder, 'prefetched'), copies, new CopyBaselines(folder), held),
   )
 })
 
@@ -46,7 +46,7 @@ const exists = (path: string): boolean => existsSync(join(folder, path))
 
 const NOTHING = {
   executions: [],
-  workspaces: [],
+  folderIds: [],
   tasks: [],
   copiesMin: 0,
   clockSpans: [{ fromUnixMs: 0, toUnixMs: Date.now() }],
@@ -71,7 +71,7 @@ it('names the repositories in the copies that it deletes', async () => {
   for (const id of ['desk-1', 'desk-2']) writeCopy(id)
   write('workspaces/desk-1/thesis/wiki/.git/HEAD')
   write('workspaces/desk-2/thesis/used/.git/HEAD')
-  const { repositories } = await kept.cleanUp({ ...NOTHING, workspaces: ['desk-2'], copiesMin: 2 })
+  const { repositories } = await kept.cleanUp({ ...NOTHING, folderIds: ['desk-2'], copiesMin: 2 })
   expect(repositories).toEqual(['thesis/wiki/.git'])
 })
 
@@ -107,7 +107,7 @@ it('makes room by the copy that has been unused longest, but not while a command
   makeOld('workspaces/old/.populi', 10_000)
   for (const id of ['taken', 'half']) makeOld(`workspaces/${id}/.populi`, 20_000)
   expect(
-    await kept.cleanUp({ ...NOTHING, executions: ['taken'], workspaces: ['half'], copiesMin: 1 }),
+    await kept.cleanUp({ ...NOTHING, executions: ['taken'], folderIds: ['half'], copiesMin: 1 }),
   ).toMatchObject({ copies: 1 })
   const left = ['taken', 'half', 'old', 'new'].map((id) => exists(`workspaces/${id}`))
   expect(left).toEqual([true, true, false, true])

@@ -96,7 +96,7 @@ describe('a folder that is sent to another machine', () => {
     expect(readFileSync(join(folder, 'model')).equals(changed)).toBe(true)
   })
 
-  test('a file with another name in the workspace is replaced, and the other name keeps the old content', async () => {
+  test('a file with another name in the copy is replaced, and the other name keeps the old content', async () => {
     const pair = new Pair()
     write(pair.folder, { model: bytes(MIB, 1) })
     const { folder } = await pair.send()
@@ -155,7 +155,7 @@ describe('a transfer fails with a reason', () => {
   })
 })
 
-test('two commands in the same folder at a time get a workspace each, and the next one gets a free one', async () => {
+test('two commands in the same folder at a time get a copy each, and the next one gets a free one', async () => {
   const pair = new Pair()
   write(pair.folder, { a: 'a' })
   const from = await pair.offer()

@@ -297,7 +297,7 @@ export function countEmptyFolders(entries: readonly Entry[]): number {
 }
 
 /**
- * Moves what a command has made or changed in its workspace to another folder on the same disk. After an interruption, it can simply be called again.
+ * Moves what a command has made or changed in its copy to another folder on the same disk. After an interruption, it can simply be called again.
  * @param placed the files and links that were there before the command, with the stamps that they had then.
  * @returns everything in `into`, and the files and then the folders that the command has deleted.
  */

@@ -27,25 +27,25 @@ import { bundleCommits, forgetRefs } from './commits.ts'
 import type { CopyBaselines } from './copy-baselines.ts'
 import type { FolderCopyIndex } from './copy-index.ts'
 import { readKeptPaths, writeKeptPaths } from './fill.ts'
+import { type FolderCopies, type FolderCopy, folderIdOf } from './folder-copies.ts'
 import type { HeldResults } from './held-results.ts'
 import { trimLostAppends } from './lost-appends.ts'
 import type { RecentResults } from './recent-results.ts'
 import { recordRememberedPaths } from './remembered-paths.ts'
 import { LOG_FILE_PATTERN } from './resumed-files.ts'
 import { discardInterruptedSetup, interruptSetupWithResults, recordWhatSetupMade } from './setup-record.ts'
-import { folderIdOf, type Workspace, type Workspaces } from './workspaces.ts'
 
 type Request = FilesOpRequest<'collect'>
 type Results = Omit<StoredFileTree, 'manifest'>
 
 export class ResultCollection {
-  private readonly workspaces: Workspaces
+  private readonly copies: FolderCopies
   private readonly baselines: CopyBaselines
   private readonly held: HeldResults
   private readonly recent: RecentResults
 
-  constructor(workspaces: Workspaces, baselines: CopyBaselines, held: HeldResults, recent: RecentResults) {
-    this.workspaces = workspaces
+  constructor(copies: FolderCopies, baselines: CopyBaselines, held: HeldResults, recent: RecentResults) {
+    this.copies = copies
     this.baselines = baselines
     this.held = held
     this.recent = recent
@@ -56,12 +56,12 @@ export class ResultCollection {
    * @throws CodedError `files.forgotten` if the execution has neither a copy nor results. After any other error, its copy still owes them.
    */
   collect(request: Request): Promise<CollectedResults> {
-    return this.workspaces.inTurn(request.execution, async () => summarize(await this.collectInTurn(request)))
+    return this.copies.inTurn(request.execution, async () => summarize(await this.collectInTurn(request)))
   }
 
   /** Collects the results of all executions not listed. Those are orphans of a node that has stopped. */
   async collectAllBut(executions: readonly string[]): Promise<void> {
-    const holders = this.workspaces.list().flatMap(({ state }) => state.holders)
+    const holders = this.copies.list().flatMap(({ state }) => state.holders)
     // The cleanup must go on, also on a full disk. A submitter that asks for the results gets the error.
     for (const execution of holders.filter((one) => !executions.includes(one) && !isOfAllAttempts(one)))
       await this.collect({ execution, isInterrupted: true }).catch(() => undefined)
@@ -69,63 +69,62 @@ export class ResultCollection {
 
   private async collectInTurn(request: Request): Promise<Results> {
     const { execution, keptMs = LIMITS.resultsKeptMs, isInterrupted, hasCheckpoints } = request
-    const server = this.workspaces.ofServer(execution)
+    const server = this.copies.ofServer(execution)
     if (server !== undefined) return this.leaveServerCopy(server, execution)
     const earlier = this.held.find(execution)
-    if (earlier !== undefined && !this.workspaces.findOrRuleOut(({ holders }) => holders.includes(execution)))
+    if (earlier !== undefined && !this.copies.findOrRuleOut(({ holders }) => holders.includes(execution)))
       return earlier
-    const workspace = this.workspaces.get(execution)
-    if (!mustCollect(workspace.state)) return this.leaveWithoutResults(workspace, execution)
-    if (statIfExists(workspace.folder) === undefined) {
-      this.workspaces.delete(workspace, { resultsOf: execution })
+    const copy = this.copies.get(execution)
+    if (!mustCollect(copy.state)) return this.leaveWithoutResults(copy, execution)
+    if (statIfExists(copy.folder) === undefined) {
+      this.copies.delete(copy, { resultsOf: execution })
       throw new CodedError('files.forgotten', { id: execution })
     }
     // A manifest that calls checkpoints complete must not reach the disk before them.
-    if (hasCheckpoints) await this.baselines.syncChanges(workspace)
-    workspace.apply({ type: 'end', execution, atMs: workspace.touch() })
+    if (hasCheckpoints) await this.baselines.syncChanges(copy)
+    copy.apply({ type: 'end', execution, atMs: copy.touch() })
     // An empty manifest may be from a try at which other members still held the copy.
-    const held = earlier === undefined || isEmpty(earlier) ? await this.hold(workspace, request) : earlier
+    const held = earlier === undefined || isEmpty(earlier) ? await this.hold(copy, request) : earlier
     if (keptMs !== LIMITS.resultsKeptMs) this.held.keepUntil(execution, Date.now() + keptMs)
     if (!isEmpty(held)) await this.held.sync(execution, held)
     // Such a copy could not be filled again.
     if (held.stays?.some(isForeign)) {
-      this.baselines.dropIndex(workspace)
-      this.workspaces.delete(workspace, { resultsOf: execution })
+      this.baselines.dropIndex(copy)
+      this.copies.delete(copy, { resultsOf: execution })
       return held
     }
     if (isInterrupted) {
-      await this.baselines.indexOf(workspace).barrier.sync()
+      await this.baselines.indexOf(copy).barrier.sync()
       // Breaks the seal: a write of the command may have reached the disk without the new stamps of its file.
-      setOwnMtime(workspace.record, Date.now())
-      this.baselines.dropIndex(workspace)
-    } else this.recent.add(folderIdOf(workspace), held)
-    workspace.apply({ type: 'collected', execution })
+      setOwnMtime(copy.record, Date.now())
+      this.baselines.dropIndex(copy)
+    } else this.recent.add(folderIdOf(copy), held)
+    copy.apply({ type: 'collected', execution })
     // Nobody waits for this: after a power cut before it, the next collection finds the manifest.
-    workspace.syncState().catch(() => undefined)
-    forgetRefs(workspace, execution)
+    copy.syncState().catch(() => undefined)
+    forgetRefs(copy, execution)
     return held
   }
 
   /** The copy was not filled yet, or its results stay there for the last member. */
-  private async leaveWithoutResults(workspace: Workspace, execution: string): Promise<Results> {
-    const bundled = await bundleCommits(workspace, execution)
-    if (hasResultsInPlace(workspace.state) && statIfExists(workspace.folder))
-      await this.baselines.syncChanges(workspace)
+  private async leaveWithoutResults(copy: FolderCopy, execution: string): Promise<Results> {
+    const bundled = await bundleCommits(copy, execution)
+    if (hasResultsInPlace(copy.state) && statIfExists(copy.folder)) await this.baselines.syncChanges(copy)
     const held = this.held.keep(execution, { ...this.nothingOf(execution), ...bundled })
-    workspace.apply({ type: 'end', execution, atMs: Date.now() })
+    copy.apply({ type: 'end', execution, atMs: Date.now() })
     // Otherwise a power cut could leave the results to a member that has already reported none.
-    await workspace.syncState()
-    forgetRefs(workspace, execution)
+    await copy.syncState()
+    forgetRefs(copy, execution)
     return held
   }
 
   /** Lists the data of a server, which stays where it is. */
-  private async leaveServerCopy(workspace: Workspace, execution: string): Promise<Results> {
-    this.baselines.discardLatestSetup(workspace)
-    const bundled = await bundleCommits(workspace, execution)
-    if (workspace.state.phase !== 'free') workspace.apply({ type: 'end', execution, atMs: workspace.touch() })
-    forgetRefs(workspace, execution)
-    return { folder: workspace.folder, ...this.baselines.listChanges(workspace), ...bundled }
+  private async leaveServerCopy(copy: FolderCopy, execution: string): Promise<Results> {
+    this.baselines.discardLatestSetup(copy)
+    const bundled = await bundleCommits(copy, execution)
+    if (copy.state.phase !== 'free') copy.apply({ type: 'end', execution, atMs: copy.touch() })
+    forgetRefs(copy, execution)
+    return { folder: copy.folder, ...this.baselines.listChanges(copy), ...bundled }
   }
 
   private nothingOf(execution: string): Results {
@@ -133,32 +132,31 @@ export class ResultCollection {
   }
 
   private async hold(
-    workspace: Workspace,
+    copy: FolderCopy,
     { execution, hasExited, saving, isInterrupted, isEarlySetup, origin }: Request,
   ): Promise<StoredFileTree> {
     const folder = this.held.treeFolderOf(execution)
-    const { commits, stays: unbundled = [] } = await bundleCommits(workspace, execution)
-    if (isOfAllAttempts(execution)) this.baselines.discardLatestSetup(workspace)
-    const { before, about } = this.baselines.read(workspace, this.baselines.indexOf(workspace).focus())
-    if (isEarlySetup) interruptSetupWithResults(workspace, before)
-    if (discardInterruptedSetup(workspace, before))
-      return this.held.keep(execution, this.nothingOf(execution))
-    const { ctimeMs, mtimeMs } = lstatSync(workspace.folder)
+    const { commits, stays: unbundled = [] } = await bundleCommits(copy, execution)
+    if (isOfAllAttempts(execution)) this.baselines.discardLatestSetup(copy)
+    const { before, about } = this.baselines.read(copy, this.baselines.indexOf(copy).focus())
+    if (isEarlySetup) interruptSetupWithResults(copy, before)
+    if (discardInterruptedSetup(copy, before)) return this.held.keep(execution, this.nothingOf(execution))
+    const { ctimeMs, mtimeMs } = lstatSync(copy.folder)
     const hasChmod = ctimeMs !== mtimeMs && ctimeMs > (before.beganMs ?? ctimeMs)
-    const topMode = readTopMode(workspace.folder)
-    const isUnsynced = isInterrupted === true && !this.baselines.indexOf(workspace).isTrusted
-    const collected = collectResults(workspace.folder, before.placed, folder, { ...before, isUnsynced })
+    const topMode = readTopMode(copy.folder)
+    const isUnsynced = isInterrupted === true && !this.baselines.indexOf(copy).isTrusted
+    const collected = collectResults(copy.folder, before.placed, folder, { ...before, isUnsynced })
     const { stays, folderTimes } = collected
     // The files of a renamed folder look untouched, so they must not be deleted under their old names.
     const deleted = isUnsynced ? [] : collected.deleted
-    const found = this.baselines.withKnownModes(workspace, collected.entries)
+    const found = this.baselines.withKnownModes(copy, collected.entries)
     const entries = isInterrupted ? trimLostAppends(folder, found, before) : found
     const hasTopMode = !this.baselines.ignoresModes && (hasChmod || entries.length + deleted.length > 0)
     const left = stays.filter(({ because }) => because === 'leads_out' || because === 'too_deep')
-    const { keep, kept } = readKeptPaths(workspace)
-    if (left.length > 0) writeKeptPaths(workspace, { keep, kept: [...kept, ...left.map(({ path }) => path)] })
-    recordWhatSetupMade(workspace, entries, this.baselines.indexOf(workspace), before.beganMs)
-    this.held.setPlace(execution, workspace.place)
+    const { keep, kept } = readKeptPaths(copy)
+    if (left.length > 0) writeKeptPaths(copy, { keep, kept: [...kept, ...left.map(({ path }) => path)] })
+    recordWhatSetupMade(copy, entries, this.baselines.indexOf(copy), before.beganMs)
+    this.held.setCopyId(execution, copy.id)
     // The exit code does not show a save after TERM if a shell around the program has died of that signal.
     const hasSaved =
       saving !== undefined &&
@@ -172,12 +170,12 @@ export class ResultCollection {
     const completeUntilMs =
       hasExited || hasSaved
         ? Date.now() + LIMITS.checkpointSettledMs
-        : Math.max(workspace.state.syncedMs ?? 0, saving?.termUnixMs ?? 0)
+        : Math.max(copy.state.syncedMs ?? 0, saving?.termUnixMs ?? 0)
     const named = [
       ...(saving ? listRecentCheckpoints({ folder, entries }, saving.below, completeUntilMs) : []),
-      ...writtenBeside(workspace, before.beganMs),
+      ...writtenBeside(copy, before.beganMs),
       ...unbundled,
-      ...(origin ? recordRememberedPaths(this.workspaces, workspace, { folder, entries }, origin) : []),
+      ...(origin ? recordRememberedPaths(this.copies, copy, { folder, entries }, origin) : []),
       ...stays,
       ...listLostProperties(folder, entries),
     ]
@@ -192,7 +190,7 @@ export class ResultCollection {
       completeUntilMs,
       stays: named,
       ...(commits && { commits }),
-      damaged: isInterrupted ? listBlankFiles(folder, entries, this.baselines.indexOf(workspace)) : [],
+      damaged: isInterrupted ? listBlankFiles(folder, entries, this.baselines.indexOf(copy)) : [],
     })
   }
 }
@@ -242,7 +240,7 @@ function listRecentCheckpoints(
 }
 
 /** Finds the paths that a command has written beside its folder, such as `../results`. */
-function writtenBeside({ folder }: Workspace, beganMs = 0): PathLeftOnWorker[] {
+function writtenBeside({ folder }: FolderCopy, beganMs = 0): PathLeftOnWorker[] {
   const own = [basename(folder), STATE_FOLDER_NAME, basename(setupFileOf(folder))]
   return listFolderIfExists(dirname(folder))
     .filter((name) => !own.includes(name))

@@ -8,33 +8,32 @@ import { type Entry, filterEntries, isFile, taskIdFromResultsId } from '../../co
 import { readNonEmptyText, removeTree, statIfExists } from '../disk.ts'
 import type { CollectedResults } from '../operations.ts'
 import { walk } from '../walk.ts'
+import type { FolderCopy } from './folder-copies.ts'
 import { isAncestor, isGitFailure, listRefs, writeBundle } from './git-bundle.ts'
-import type { Workspace } from './workspaces.ts'
 
 const LFS_OBJECTS = 'lfs/objects'
 
-const refsFileOf = ({ stateFile }: Workspace, execution: string): string =>
+const refsFileOf = ({ stateFile }: FolderCopy, execution: string): string =>
   stateFile(`refs-${taskIdFromResultsId(execution)}`)
 
 /** A later attempt of a server goes on in the same repository, so the first one's refs stay. If git fails here, all refs count as new. */
-export async function recordRefs(workspace: Workspace, execution: string): Promise<null> {
-  const file = refsFileOf(workspace, execution)
-  if (statIfExists(file) === undefined)
-    replaceFileSync(file, await listRefs(workspace.folder).catch(() => ''))
+export async function recordRefs(copy: FolderCopy, execution: string): Promise<null> {
+  const file = refsFileOf(copy, execution)
+  if (statIfExists(file) === undefined) replaceFileSync(file, await listRefs(copy.folder).catch(() => ''))
   return null
 }
 
 /** A list that stays is read only by a later attempt of the same task, which has the same refs. */
-export function forgetRefs(workspace: Workspace, execution: string): void {
-  tryOrUndefined(() => rmSync(refsFileOf(workspace, execution), { force: true }))
+export function forgetRefs(copy: FolderCopy, execution: string): void {
+  tryOrUndefined(() => rmSync(refsFileOf(copy, execution), { force: true }))
 }
 
 /** @throws if the bundle cannot be written. A repository that git cannot read becomes a result as it is. */
 export async function bundleCommits(
-  workspace: Workspace,
+  copy: FolderCopy,
   execution: string,
 ): Promise<Pick<CollectedResults, 'commits' | 'stays'>> {
-  const [{ folder, state }, file] = [workspace, refsFileOf(workspace, execution)]
+  const [{ folder, state }, file] = [copy, refsFileOf(copy, execution)]
   if (state.phase === 'filling' || statIfExists(file) === undefined) return {}
   const [task, repository] = [taskIdFromResultsId(execution), join(folder, '.git')]
   const listWritten = (below: string): Entry[] =>

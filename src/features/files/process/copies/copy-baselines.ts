@@ -11,14 +11,14 @@ import { type CopyBaseline, findCopyChanges } from './changes.ts'
 import { FolderCopyIndex, type PartialScanScope } from './copy-index.ts'
 import { RunningCopySync } from './copy-sync.ts'
 import { readKeptPaths } from './fill.ts'
+import type { FolderCopy } from './folder-copies.ts'
 import { discardInterruptedSetup } from './setup-record.ts'
-import type { Workspace } from './workspaces.ts'
 
 export class CopyBaselines {
   private readonly root: string
   private isWithoutModes: boolean | undefined
   /** The indexes of recently used copies. */
-  private readonly indexes = new Map<Workspace, FolderCopyIndex>()
+  private readonly indexes = new Map<FolderCopy, FolderCopyIndex>()
   /** A copy keeps its barrier when its index is dropped, or a late batch would seal a newer one. */
   private readonly barriers = new Map<string, WriteBarrier>()
   private readonly syncs = new WeakMap<FolderCopyIndex, RunningCopySync>()
@@ -33,12 +33,12 @@ export class CopyBaselines {
     return this.isWithoutModes
   }
 
-  indexOf(workspace: Workspace): FolderCopyIndex {
-    if (statIfExists(workspace.record) === undefined) this.dropIndex(workspace)
-    const barrier = this.barriers.get(workspace.place) ?? new WriteBarrier()
-    const index = this.indexes.get(workspace) ?? new FolderCopyIndex(workspace, barrier)
-    this.barriers.set(workspace.place, barrier)
-    this.indexes.set(workspace, index)
+  indexOf(copy: FolderCopy): FolderCopyIndex {
+    if (statIfExists(copy.record) === undefined) this.dropIndex(copy)
+    const barrier = this.barriers.get(copy.id) ?? new WriteBarrier()
+    const index = this.indexes.get(copy) ?? new FolderCopyIndex(copy, barrier)
+    this.barriers.set(copy.id, barrier)
+    this.indexes.set(copy, index)
     for (const other of this.indexes.keys())
       if (
         this.indexes.size > LIMITS.cachedFoldersMax &&
@@ -48,34 +48,31 @@ export class CopyBaselines {
     return index
   }
 
-  dropIndex(workspace: Workspace): void {
-    this.indexes.get(workspace)?.unwatch()
-    this.indexes.delete(workspace)
+  dropIndex(copy: FolderCopy): void {
+    this.indexes.get(copy)?.unwatch()
+    this.indexes.delete(copy)
   }
 
   /** Call this when the copy was filled again. */
-  forgetSyncs(workspace: Workspace): void {
-    this.syncs.delete(this.indexOf(workspace))
+  forgetSyncs(copy: FolderCopy): void {
+    this.syncs.delete(this.indexOf(copy))
   }
 
-  syncOf(workspace: Workspace): RunningCopySync {
-    const record = this.indexOf(workspace)
+  syncOf(copy: FolderCopy): RunningCopySync {
+    const record = this.indexOf(copy)
     const sync = this.syncs.get(record) ?? new RunningCopySync(record.barrier)
     this.syncs.set(record, sync)
     return sync
   }
 
-  syncChanges(workspace: Workspace): Promise<void> {
-    return this.syncOf(workspace).syncChanges(
-      workspace,
-      () => this.read(workspace, this.indexOf(workspace).focus()).before,
-    )
+  syncChanges(copy: FolderCopy): Promise<void> {
+    return this.syncOf(copy).syncChanges(copy, () => this.read(copy, this.indexOf(copy).focus()).before)
   }
 
-  read(workspace: Workspace, focus?: PartialScanScope): { before: CopyBaseline; about: TreeMetadata } {
-    const record = this.indexOf(workspace)
-    const beganMs = workspace.state.filledMs
-    const before = { ...readKeptPaths(workspace), ...record.list(focus?.paths), beganMs, focus }
+  read(copy: FolderCopy, focus?: PartialScanScope): { before: CopyBaseline; about: TreeMetadata } {
+    const record = this.indexOf(copy)
+    const beganMs = copy.state.filledMs
+    const before = { ...readKeptPaths(copy), ...record.list(focus?.paths), beganMs, focus }
     const unseen = record.missing().map(({ path }) => path)
     return {
       before,
@@ -83,21 +80,21 @@ export class CopyBaselines {
     }
   }
 
-  withKnownModes(workspace: Workspace, results: Entry[]): Entry[] {
+  withKnownModes(copy: FolderCopy, results: Entry[]): Entry[] {
     if (!this.ignoresModes) return results
-    const record = this.indexOf(workspace)
+    const record = this.indexOf(copy)
     return results.map((one) => withUploadedMode(one, record.entryAt(one.path)))
   }
 
-  listChanges(workspace: Workspace): { entries: Entry[]; deleted: string[] } {
-    const { entries, gone } = findCopyChanges(workspace.folder, this.read(workspace).before, {})
+  listChanges(copy: FolderCopy): { entries: Entry[]; deleted: string[] } {
+    const { entries, gone } = findCopyChanges(copy.folder, this.read(copy).before, {})
     for (const { path } of entries) gone.delete(path)
-    return { entries: this.withKnownModes(workspace, entries), deleted: [...gone] }
+    return { entries: this.withKnownModes(copy, entries), deleted: [...gone] }
   }
 
   /** Undoes an interrupted setup, and spares the files that earlier attempts have made in the same copy. */
-  discardLatestSetup(workspace: Workspace): void {
-    const beganMs = statIfExists(setupFileOf(workspace.folder))?.mtimeMs
-    if (beganMs !== undefined) discardInterruptedSetup(workspace, { ...this.read(workspace).before, beganMs })
+  discardLatestSetup(copy: FolderCopy): void {
+    const beganMs = statIfExists(setupFileOf(copy.folder))?.mtimeMs
+    if (beganMs !== undefined) discardInterruptedSetup(copy, { ...this.read(copy).before, beganMs })
   }
 }

@@ -21,7 +21,7 @@ import {
 import type { WriteBarrier } from '../barrier.ts'
 import { readNonEmptyText, statIfExists } from '../disk.ts'
 import { TransferredTreeRecord } from '../transfer/tree-record.ts'
-import type { Workspace } from './workspaces.ts'
+import type { FolderCopy } from './folder-copies.ts'
 
 type Placed = { readonly entry: Entry; readonly tree: TransferredTreeRecord; readonly index: number }
 
@@ -30,7 +30,7 @@ export class FolderCopyIndex {
   whole: TransferredTreeRecord | undefined
   hash: string | undefined
   readonly barrier: WriteBarrier
-  private readonly workspace: Workspace
+  private readonly copy: FolderCopy
   private placed: Map<string, Placed> | undefined
   private readonly lacking = new Set<string>()
   private watch: FolderWatch | undefined
@@ -38,11 +38,11 @@ export class FolderCopyIndex {
   /** The paths in watched folders that may differ from the record. */
   private readonly doubted = new Set<string>()
 
-  constructor(workspace: Workspace, barrier: WriteBarrier) {
+  constructor(copy: FolderCopy, barrier: WriteBarrier) {
     this.barrier = barrier
-    this.workspace = workspace
-    this.reset(TransferredTreeRecord.read(workspace.record))
-    for (const line of readNonEmptyText(workspace.stateFile('changes'))?.split('\n') ?? []) {
+    this.copy = copy
+    this.reset(TransferredTreeRecord.read(copy.record))
+    for (const line of readNonEmptyText(copy.stateFile('changes'))?.split('\n') ?? []) {
       // Skip a line that does not parse: a full disk may have truncated it.
       const [bytes, deleted] = tryOrUndefined(() => JSON.parse(line) as [string, string[]]) ?? []
       const tree = bytes && TransferredTreeRecord.decode(new Uint8Array(Buffer.from(bytes, 'base64')))
@@ -57,7 +57,7 @@ export class FolderCopyIndex {
   }
 
   add(tree: TransferredTreeRecord, deleted: readonly string[]): void {
-    const file = this.workspace.stateFile('changes')
+    const file = this.copy.stateFile('changes')
     appendFileSync(file, `\n${JSON.stringify([Buffer.from(tree.encode()).toString('base64'), deleted])}`)
     this.barrier.seal(file)
     this.apply(tree, deleted)
@@ -65,10 +65,8 @@ export class FolderCopyIndex {
 
   /** Whether everything that was transferred into the copy is on disk, or will be by the next sync. */
   get isTrusted(): boolean {
-    const changes = this.workspace.stateFile('changes')
-    return (
-      this.barrier.trusts(this.workspace.record) && (!existsSync(changes) || this.barrier.trusts(changes))
-    )
+    const changes = this.copy.stateFile('changes')
+    return this.barrier.trusts(this.copy.record) && (!existsSync(changes) || this.barrier.trusts(changes))
   }
 
   find(path: string): TransferredFileStamps | undefined {
@@ -96,7 +94,7 @@ export class FolderCopyIndex {
   /** Narrows the next scan. @returns the possibly changed paths, `more`, and their ancestor folders; `undefined` if a full scan is needed. */
   focus(more: readonly string[] = []): PartialScanScope | undefined {
     const at = (path: string): Stats | undefined =>
-      tryOrUndefined(() => statIfExists(`${this.workspace.folder}/${path}`))
+      tryOrUndefined(() => statIfExists(`${this.copy.folder}/${path}`))
     const changed = this.watch?.read()
     for (const path of changed ?? []) this.doubted.add(path)
     // Hard links force a full scan: the watcher reports a write only for the link that was used.
@@ -114,7 +112,7 @@ export class FolderCopyIndex {
 
   /** Starts watching the folder copy, which must match the record at this point. @param entries the entries of the latest transfer. */
   watchFrom(entries: readonly Entry[]): void {
-    const { folder } = this.workspace
+    const { folder } = this.copy
     const folders = ['', ...entries.flatMap(({ kind, path }) => (kind === 'folder' ? path : []))].filter(
       (path) => !this.watched.has(path),
     )

@@ -2,8 +2,8 @@ import { LIMITS } from '../../../../base/index.ts'
 import { type Entry, isFile, stampsToNumbers } from '../../core/index.ts'
 import { syncDisk, type WriteBarrier } from '../barrier.ts'
 import { type CopyBaseline, findCopyChanges } from './changes.ts'
+import type { FolderCopy } from './folder-copies.ts'
 import { LOG_FILE_PATTERN } from './resumed-files.ts'
-import type { Workspace } from './workspaces.ts'
 
 /** A second write within one tick of the kernel's clock can leave the stamps of a file as they are. */
 const TICK_MS = 10
@@ -23,13 +23,13 @@ export class RunningCopySync {
   }
 
   /** @param readBaseline is not called if a scan for each array member would cost more than a sync of the whole disk. */
-  async syncChanges({ folder }: Workspace, readBaseline: () => CopyBaseline): Promise<void> {
+  async syncChanges({ folder }: FolderCopy, readBaseline: () => CopyBaseline): Promise<void> {
     if (this.scannedPaths > LIMITS.singleSyncsMax && (await syncDisk(folder))) return
     await this.scanAndSync(folder, readBaseline())
   }
 
   /** Syncs the checkpoints in `below` before they count as complete, and with each new one the other files, which a resumed attempt gets too. */
-  async syncCheckpoints({ folder }: Workspace, before: CopyBaseline, below: string): Promise<void> {
+  async syncCheckpoints({ folder }: FolderCopy, before: CopyBaseline, below: string): Promise<void> {
     const nowMs = Date.now()
     const files = findCopyChanges(folder, before, { below }).entries.filter(isFile)
     // The clock may have been set back.

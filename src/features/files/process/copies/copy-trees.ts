@@ -21,49 +21,47 @@ import { ServedTree } from '../transfer/served-tree.ts'
 import { walk } from '../walk.ts'
 import { findCopyChanges } from './changes.ts'
 import type { CopyBaselines } from './copy-baselines.ts'
+import type { FolderCopies, FolderCopy } from './folder-copies.ts'
 import { findDamagedResults, type HeldResults } from './held-results.ts'
 import { readServerState, recordDownloadedVersions } from './server-copy.ts'
-import type { Workspace, Workspaces } from './workspaces.ts'
 
 export class CopyTrees {
-  private readonly workspaces: Workspaces
+  private readonly copies: FolderCopies
   private readonly baselines: CopyBaselines
   private readonly held: HeldResults
 
-  constructor(workspaces: Workspaces, baselines: CopyBaselines, held: HeldResults) {
-    this.workspaces = workspaces
+  constructor(copies: FolderCopies, baselines: CopyBaselines, held: HeldResults) {
+    this.copies = copies
     this.baselines = baselines
     this.held = held
   }
 
   /** Returns the stored results of a finished execution, ready to serve. @throws CodedError `files.forgotten`, `files.uncollected` */
   heldTree(execution: string): ServedTree {
-    const server = this.workspaces.ofServer(execution)
+    const server = this.copies.ofServer(execution)
     if (server !== undefined) return this.serverTree(server, true)
-    if (this.workspaces.of(execution) !== undefined) throw uncollected()
+    if (this.copies.of(execution) !== undefined) throw uncollected()
     if (this.held.find(execution) === undefined) {
-      const workspace = this.workspaces.findOrRuleOut(({ last, holders }) =>
-        [last, ...holders].includes(execution),
-      )
-      if (workspace?.state.holders.length) throw uncollected()
-      this.held.rebuild(execution, workspace ? this.baselines.read(workspace).about : { folderTimes: [] })
+      const copy = this.copies.findOrRuleOut(({ last, holders }) => [last, ...holders].includes(execution))
+      if (copy?.state.holders.length) throw uncollected()
+      this.held.rebuild(execution, copy ? this.baselines.read(copy).about : { folderTimes: [] })
     }
     return this.held.serve(execution)
   }
 
   /** Returns the files that an execution has created or changed so far. It writes nothing, so it also serves results that cannot be collected. @throws CodedError `files.forgotten` */
   madeTree(execution: string): ServedTree {
-    const server = this.workspaces.ofServer(execution)
+    const server = this.copies.ofServer(execution)
     if (server !== undefined) return this.serverTree(server, false)
-    const workspace = this.workspaces.get(execution)
-    const { folder, state } = workspace
+    const copy = this.copies.get(execution)
+    const { folder, state } = copy
     if (state.phase === 'filling') throw new CodedError('files.forgotten', { id: execution })
-    const { before, about } = this.baselines.read(workspace)
+    const { before, about } = this.baselines.read(copy)
     const held = this.held.treeFolderOf(execution)
     const moved = indexByPath(statIfExists(held) ? walk(held) : [])
     const found = findCopyChanges(folder, before, { isStrict: state.phase === 'collecting' }).entries
     const all = inWalkOrder([...indexByPath([...found, ...moved.values()]).values()])
-    const entries = this.baselines.withKnownModes(workspace, all)
+    const entries = this.baselines.withKnownModes(copy, all)
     return new ServedTree({
       folder,
       within: folder,
@@ -75,28 +73,28 @@ export class CopyTrees {
   }
 
   listMade({ execution, below: paths }: FilesOpRequest<'listMade'>): Exclude<Entry, { kind: 'folder' }>[] {
-    const workspace = this.getIntact(execution)
-    const { before } = this.baselines.read(workspace)
-    const made = paths.flatMap((below) => findCopyChanges(workspace.folder, before, { below }).entries)
-    return [...indexByPath(this.baselines.withKnownModes(workspace, made)).values()].filter(
+    const copy = this.getIntact(execution)
+    const { before } = this.baselines.read(copy)
+    const made = paths.flatMap((below) => findCopyChanges(copy.folder, before, { below }).entries)
+    return [...indexByPath(this.baselines.withKnownModes(copy, made)).values()].filter(
       (one) => one.kind !== 'folder',
     )
   }
 
   /** `seen` has the uploaded versions, because a submitter forgets its snapshot when a keeper has it. */
   liveTree({ only, deleted, ...scope }: Extract<FileTreeDescriptor, { kind: 'live' }>): ServedTree {
-    const workspace = this.workspaces.get(scope.execution)
-    const [{ folder }, record, chosen] = [workspace, this.baselines.indexOf(workspace), new Set(only)]
+    const copy = this.copies.get(scope.execution)
+    const [{ folder }, record, chosen] = [copy, this.baselines.indexOf(copy), new Set(only)]
     const entries = withAncestors(this.listMade(scope).filter(({ path }) => chosen.has(path)))
     const about = { basis: record.hash, seen: entries.flatMap(({ path }) => record.entryAt(path) ?? []) }
-    if (workspace.state.server) recordDownloadedVersions(workspace, entries)
+    if (copy.state.server) recordDownloadedVersions(copy, entries)
     const gone = deleted.filter((path) => record.entryAt(path) === undefined)
     return new ServedTree({ folder, within: folder, entries, deleted: gone, about, tolerates: 'changes' })
   }
 
   /** Returns an execution's complete checkpoints in the subfolder `below`. @throws CodedError `files.forgotten` */
   checkpointTree(execution: string, below: string): ServedTree {
-    const held = this.workspaces.of(execution) ? undefined : this.held.find(execution)
+    const held = this.copies.of(execution) ? undefined : this.held.find(execution)
     // A manifest that says nothing about the copy must not read as the deletion of all checkpoints.
     if (held !== undefined && (held.entries.length > 0 || held.about !== undefined)) {
       const entries = filterEntries(held.entries, ({ path }) => isAtOrBelow(path, below))
@@ -110,13 +108,13 @@ export class CopyTrees {
         open: new Map(),
       })
     }
-    const workspace = this.getIntact(execution)
-    const { folder } = workspace
-    const { entries: found, gone } = findCopyChanges(folder, this.baselines.read(workspace).before, { below })
-    const entries = this.baselines.withKnownModes(workspace, found)
+    const copy = this.getIntact(execution)
+    const { folder } = copy
+    const { entries: found, gone } = findCopyChanges(folder, this.baselines.read(copy).before, { below })
+    const entries = this.baselines.withKnownModes(copy, found)
     for (const { path } of entries) gone.delete(path)
     const open = entries.length === 0 ? new Map() : filesOpenForWriting(folder)
-    const sync = this.baselines.syncOf(workspace)
+    const sync = this.baselines.syncOf(copy)
     const observed = entries.map((one) =>
       isFile(one) && !sync.hasStayedUnchanged(one) ? asBeingWritten(one) : one,
     )
@@ -131,14 +129,14 @@ export class CopyTrees {
   }
 
   /** Resolves a path of an execution to its location in the folder copy or the stored results. @throws CodedError `files.forgotten` */
-  locate({ workspace: id, execution, path }: FilesOpRequest<'locate'>): string {
-    const own = this.workspaces.of(execution)
+  locate({ folderId, execution, path }: FilesOpRequest<'locate'>): string {
+    const own = this.copies.of(execution)
     if (own !== undefined) return join(own.folder, path)
     // Resolve `.` and `..` only in the folder copy: the stored results are just part of the folder, under a different name.
     const held = /^\.\.?(\/|$)/.test(path) ? undefined : this.held.find(execution)
-    const last = this.workspaces
+    const last = this.copies
       .list()
-      .find(({ state, place }) => state.last === execution && this.workspaces.isCopyOf(place, id))
+      .find(({ state, id }) => state.last === execution && this.copies.isCopyOf(id, folderId))
     const folders = [held, last].flatMap((one) => one?.folder ?? [])
     const found = folders.map((folder) => join(folder, path))
     const location = found.find((one) => statIfExists(one) !== undefined) ?? found.at(-1)
@@ -146,23 +144,23 @@ export class CopyTrees {
     return location
   }
 
-  private serverTree(workspace: Workspace, hasEnded: boolean): ServedTree {
+  private serverTree(copy: FolderCopy, hasEnded: boolean): ServedTree {
     const [{ folder }, { entries, deleted }, { about }] = [
-      workspace,
-      this.baselines.listChanges(workspace),
-      this.baselines.read(workspace),
+      copy,
+      this.baselines.listChanges(copy),
+      this.baselines.read(copy),
     ]
-    recordDownloadedVersions(workspace, entries)
-    const unseen = [...(about.unseen ?? []), ...readServerState(workspace).refused]
+    recordDownloadedVersions(copy, entries)
+    const unseen = [...(about.unseen ?? []), ...readServerState(copy).refused]
     const tree = { folder, within: folder, entries, deleted: hasEnded ? deleted : [] }
     return new ServedTree({ ...tree, about: { ...about, unseen }, tolerates: 'changes' })
   }
 
   /** @throws CodedError `files.forgotten`, `files.uncollected` */
-  private getIntact(execution: string): Workspace {
-    const workspace = this.workspaces.get(execution)
-    if (hasResultsInPlace(workspace.state)) return workspace
-    throw workspace.state.phase === 'filling'
+  private getIntact(execution: string): FolderCopy {
+    const copy = this.copies.get(execution)
+    if (hasResultsInPlace(copy.state)) return copy
+    throw copy.state.phase === 'filling'
       ? new CodedError('files.forgotten', { id: execution })
       : uncollected()
   }

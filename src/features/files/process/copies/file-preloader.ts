@@ -25,21 +25,21 @@ import { statIfExists } from '../disk.ts'
 import { hashedName } from '../transfer/blocks.ts'
 import type { FilesOperationContext } from '../transfer/transfer.ts'
 import { sizeOf } from '../walk.ts'
-import type { Workspace } from './workspaces.ts'
+import type { FolderCopy } from './folder-copies.ts'
 
 const REPORT_MS = 1000
 const keyOf = ({ path, size }: FileEntry): string => `${size} ${path}`
-export const spareOf = ({ stateFile }: Workspace, entry: FileEntry): string =>
+export const spareOf = ({ stateFile }: FolderCopy, entry: FileEntry): string =>
   `${stateFile('spare')}/${hashedName(keyOf(entry))}`
 
-export const hasReusableFile = (workspace: Workspace, entry: FileEntry): boolean =>
-  existsSync(spareOf(workspace, entry))
+export const hasReusableFile = (copy: FolderCopy, entry: FileEntry): boolean =>
+  existsSync(spareOf(copy, entry))
 
-/** Moves a file from `folder` to the workspace's `spare` folder, for reuse by later transfers. @returns false if the move failed. */
-export function saveFileForReuse(workspace: Workspace, folder: string, entry: FileEntry): boolean {
+/** Moves a file from `folder` to the copy's `spare` folder, for reuse by later transfers. @returns false if the move failed. */
+export function saveFileForReuse(copy: FolderCopy, folder: string, entry: FileEntry): boolean {
   const move = (): boolean => {
-    mkdirSync(workspace.stateFile('spare'), { recursive: true })
-    renameSync(`${folder}/${entry.path}`, spareOf(workspace, entry))
+    mkdirSync(copy.stateFile('spare'), { recursive: true })
+    renameSync(`${folder}/${entry.path}`, spareOf(copy, entry))
     return true
   }
   return tryOrUndefined(move) === true
@@ -53,17 +53,17 @@ export class LocalFilePreloader {
   >()
 
   /**
-   * Seeds the workspace with matching local files, after waiting for other copies that are receiving them. Call `end` afterwards.
+   * Seeds the copy with matching local files, after waiting for other copies that are receiving them. Call `end` afterwards.
    * @returns the files, with `present` updated.
    */
   async preload(
-    workspace: Workspace,
-    others: readonly Workspace[],
+    copy: FolderCopy,
+    others: readonly FolderCopy[],
     files: readonly WantedFile[],
     { signal, report }: FilesOperationContext,
   ): Promise<readonly WantedFile[]> {
-    const earlier = others.flatMap(({ place }) => this.arriving.get(place) ?? [])
-    this.arriving.set(workspace.place, { files, done: Promise.withResolvers() })
+    const earlier = others.flatMap(({ id }) => this.arriving.get(id) ?? [])
+    this.arriving.set(copy.id, { files, done: Promise.withResolvers() })
     const keys = new Set(earlier.length === 0 ? [] : files.map(({ entry }) => keyOf(entry)))
     for (const { done } of earlier.filter((one) =>
       one.files.some(({ entry }) => entry.size > 0 && keys.has(keyOf(entry))),
@@ -75,11 +75,11 @@ export class LocalFilePreloader {
           bytes: 0,
           bytesTotal: sizeOf(files.map(({ entry }) => entry)).bytes,
         })
-    const spares = [workspace, ...others].filter(({ stateFile }) => existsSync(stateFile('spare')))
+    const spares = [copy, ...others].filter(({ stateFile }) => existsSync(stateFile('spare')))
     const loaded: WantedFile[] = []
     for (const file of files) {
       const { entry, present } = file
-      const to = `${workspace.folder}/${entry.path}`
+      const to = `${copy.folder}/${entry.path}`
       const isWorthIt =
         present === undefined ? entry.size > 0 : entry.size >= MiB && !isSameVersion(present, entry)
       const fits = (stats: Stats | undefined): boolean =>
@@ -93,8 +93,7 @@ export class LocalFilePreloader {
         others.find(({ folder }) => fits(tryOrUndefined(() => statIfExists(`${folder}/${entry.path}`))))
       signal.throwIfAborted()
       if (spare) renameSync(spare, to)
-      const isLoaded =
-        spare || (other && (await copyOut(other.folder, entry, workspace.stateFile('part'), to)))
+      const isLoaded = spare || (other && (await copyOut(other.folder, entry, copy.stateFile('part'), to)))
       if (isLoaded && lstatSync(to).nlink === 1) chmodSync(to, 0o644)
       // Give a replaced file the current mtime, so that build tools see it as newer than output built from the old version.
       loaded.push(
@@ -104,9 +103,9 @@ export class LocalFilePreloader {
     return loaded
   }
 
-  end({ place }: Workspace): void {
-    this.arriving.get(place)?.done.resolve(true)
-    this.arriving.delete(place)
+  end({ id }: FolderCopy): void {
+    this.arriving.get(id)?.done.resolve(true)
+    this.arriving.delete(id)
   }
 }
 

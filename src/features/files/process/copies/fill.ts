@@ -50,7 +50,7 @@ import {
   withWorkingDirectory,
 } from '../disk.ts'
 import { setFolderTimes } from '../folder-times.ts'
-import type { SyncedWorkspace, TransferSource } from '../operations.ts'
+import type { SyncedCopy, TransferSource } from '../operations.ts'
 import type { MtimeChooser } from '../transfer/file-writer.ts'
 import { Greeting } from '../transfer/greeting.ts'
 import { applyChanges } from '../transfer/pull.ts'
@@ -60,8 +60,8 @@ import type { GitBlob } from '../transfer/wire.ts'
 import { fileEntry, type OmitPredicate, sizeOf, walk } from '../walk.ts'
 import type { FolderCopyIndex, PartialScanScope } from './copy-index.ts'
 import { hasReusableFile, saveFileForReuse } from './file-preloader.ts'
+import type { FolderCopy } from './folder-copies.ts'
 import { readRestoredResults } from './restored-results.ts'
-import type { Workspace } from './workspaces.ts'
 
 const NAMED_MAX = 3
 /** The gap that keeps two modification times distinct. `futimes` has microsecond precision. */
@@ -75,12 +75,12 @@ interface Kept {
   readonly kept: readonly string[]
 }
 
-export function readKeptPaths({ stateFile }: Workspace): Kept {
+export function readKeptPaths({ stateFile }: FolderCopy): Kept {
   const [keep = '', kept = ''] = readNonEmptyText(stateFile('kept'))?.split('\0\0') ?? []
   return { keep: keep.split('\0').filter(Boolean), kept: kept.split('\0').filter(Boolean) }
 }
 
-export function writeKeptPaths({ stateFile }: Workspace, { keep, kept }: Kept): void {
+export function writeKeptPaths({ stateFile }: FolderCopy, { keep, kept }: Kept): void {
   const text = `${keep.join('\0')}\0\0${[...new Set(kept)].join('\0')}`
   if (text !== (readNonEmptyText(stateFile('kept')) ?? '\0\0')) replaceFileSync(stateFile('kept'), text)
 }
@@ -89,7 +89,7 @@ export function writeKeptPaths({ stateFile }: Workspace, { keep, kept }: Kept): 
 export type PrefetchedFileTaker = (entry: FileEntry, to: string, mtimeMs: number) => Stats | undefined
 
 export interface Filling {
-  readonly workspace: Workspace
+  readonly copy: FolderCopy
   readonly record: FolderCopyIndex
   readonly from: TransferSource
   readonly greeting: Greeting
@@ -109,7 +109,7 @@ export interface Filling {
  * @param except the change times of the files that the worker remembers.
  */
 export function greetForCopy(
-  { state: { filledMs } }: Workspace,
+  { state: { filledMs } }: FolderCopy,
   record: FolderCopyIndex,
   revision: string | undefined,
   except: number[],
@@ -121,31 +121,29 @@ export function greetForCopy(
   return new Greeting(record.whole, { revision, changes, attach: { withinMs, except } })
 }
 
-export async function syncFolderCopy(
-  filling: Filling,
-  running: FilesOperationContext,
-): Promise<SyncedWorkspace> {
-  const { workspace, record } = filling
-  const { folder, stateFile } = workspace
+export async function syncFolderCopy(filling: Filling, running: FilesOperationContext): Promise<SyncedCopy> {
+  const { copy, record } = filling
+  const { folder, stateFile } = copy
   using transfer = await IncomingTreeTransfer.open(filling.from, running, filling.greeting)
   const {
     placed,
     deleted,
     about: { keep = [], git, blobs, newer = [], isPartial = false, topMode = 0o755 } = {},
   } = transfer.told
-  const copy = new Copy(workspace, keep)
+  const updater = new CopyUpdater(copy, keep)
   // Transferring a few small files is faster than searching for them locally.
   const searches = !isPartial || sizeOf(placed.entries).bytes >= MiB
   const focus = isPartial ? record.focus([...placed.entries.map(({ path }) => path), ...deleted]) : undefined
   if (isPartial && focus === undefined) throw new CodedError('net.files_interrupted')
   if (searches) filling.fetch(placed)
   let moved = { files: 0, bytes: 0 }
-  const isSame = placed === record.whole && !copy.hasChangedRules && isAsPlaced(folder, placed, copy.roots)
+  const isSame =
+    placed === record.whole && !updater.hasChangedRules && isAsPlaced(folder, placed, updater.roots)
   if (!isSame) {
-    const changes = copy.compare(placed, record, focus)
+    const changes = updater.compare(placed, record, focus)
     if (!isPartial) rmSync(stateFile('changes'), { force: true })
     removeBytecode(folder, changes, record)
-    const mtimeOf = mtimesFor(workspace, changes)
+    const mtimeOf = mtimesFor(copy, changes)
     const moveIn = (file: WantedFile): boolean => {
       const { entry, index } = file
       const stats = filling.takePrefetched?.(
@@ -159,9 +157,9 @@ export async function syncFolderCopy(
     const { bytes } = await applyChanges(transfer, changes, {
       folder,
       placed,
-      record: isPartial ? undefined : workspace.record,
+      record: isPartial ? undefined : copy.record,
       barrier: record.barrier,
-      moveAway: copy.moveAway,
+      moveAway: updater.moveAway,
       modes: 'copied',
       findContent: filling.findContent,
       mtimeOf,
@@ -187,7 +185,7 @@ export async function syncFolderCopy(
     files,
     advice: '`--with` uploads them',
   })
-  const notices = [...copy.notices, ...notice('files.not_in_snapshot', { paths: newer }), ...lacking].map(
+  const notices = [...updater.notices, ...notice('files.not_in_snapshot', { paths: newer }), ...lacking].map(
     ({ text }) => text,
   )
   if (blobs) filling.onBlobs?.(blobs)
@@ -213,21 +211,21 @@ export function removeBytecode(folder: string, { files }: FolderChanges, record:
       removeTree(`${folder}/${path}`)
 }
 
-class Copy {
+class CopyUpdater {
   readonly notices: Notice[] = []
   /** The top paths of the subtrees to preserve in the copy, although they are not part of the upload. */
   readonly roots: Set<string>
   readonly hasChangedRules: boolean
-  private readonly workspace: Workspace
+  private readonly copy: FolderCopy
   private readonly keep: readonly string[]
 
-  constructor(workspace: Workspace, keep: readonly string[]) {
-    this.workspace = workspace
+  constructor(copy: FolderCopy, keep: readonly string[]) {
+    this.copy = copy
     this.keep = keep
-    const before = readKeptPaths(workspace)
+    const before = readKeptPaths(copy)
     for (const path of before.keep)
-      if (staysInsideFolder(workspace.folder, parentOf(path)) && isDatasetLink(`${workspace.folder}/${path}`))
-        unlinkSync(`${workspace.folder}/${path}`)
+      if (staysInsideFolder(copy.folder, parentOf(path)) && isDatasetLink(`${copy.folder}/${path}`))
+        unlinkSync(`${copy.folder}/${path}`)
     const earlier = [...before.keep, ...before.kept].filter((path) => this.at(path) !== undefined)
     this.roots = new Set([...keep, ...earlier])
     this.hasChangedRules = `${before.keep}` !== `${keep}`
@@ -239,10 +237,10 @@ class Copy {
     old: FolderCopyIndex,
     focus: PartialScanScope | undefined,
   ): FolderChanges {
-    const { workspace } = this
+    const { copy } = this
     const before = old.list(focus?.paths)
-    const returned = readRestoredResults(workspace)
-    const isTrusted = old.barrier.trusts(workspace.record) || !existsSync(workspace.record)
+    const returned = readRestoredResults(copy)
+    const isTrusted = old.barrier.trusts(copy.record) || !existsSync(copy.record)
     const known = (path: string) => (isTrusted ? returned.get(path) : undefined) ?? old.find(path)
     const wanted = new Set(placed.entries.map(({ path }) => path))
     const isKept = (path: string): boolean =>
@@ -252,22 +250,22 @@ class Copy {
       (path) => !isKept(path),
     )
     const sent = new Set([...wanted, ...earlier, ...ancestorFoldersOf(earlier)])
-    const found = walk(workspace.folder, this.omits(sent), undefined, focus?.namesIn)
+    const found = walk(copy.folder, this.omits(sent), undefined, focus?.namesIn)
     const own = this.roots.size === 0 ? found : this.withoutKept(found, wanted, before.placed, returned)
     const changes = compareFolder(placed.entries, own, known)
     const files = changes.files.filter(
-      ({ entry, present }) => !entry.isOptional || present !== undefined || hasReusableFile(workspace, entry),
+      ({ entry, present }) => !entry.isOptional || present !== undefined || hasReusableFile(copy, entry),
     )
     // Clear the recorded `stat` values of the changed files: they are left over from an earlier command.
     for (const { index } of changes.files) placed.unset(index)
     const remove = changes.remove.filter(
-      (entry) => !isFile(entry) || !saveFileForReuse(workspace, workspace.folder, entry),
+      (entry) => !isFile(entry) || !saveFileForReuse(copy, copy.folder, entry),
     )
     // A result that was moved back into the copy has got the umask of the submitter there.
     const unchanged = changes.unchanged.map((one) => {
       const entry = placed.entries[one.index]
       if (!isFile(entry) || modeOf(entry) === modeOf(one.present)) return one
-      return { ...one, present: fileEntry(setMode(workspace.folder, entry), entry.path, 0) }
+      return { ...one, present: fileEntry(setMode(copy.folder, entry), entry.path, 0) }
     })
     return { ...changes, files, remove, unchanged }
   }
@@ -311,7 +309,7 @@ class Copy {
   }
 
   readonly moveAway = (path: string): void => {
-    const { folder } = this.workspace
+    const { folder } = this.copy
     const names = readdirSync(`${folder}/${parentOf(path)}`)
     let count = 1
     while (names.includes(`${nameOf(path)}.kept-${count}`)) count++
@@ -323,14 +321,14 @@ class Copy {
   }
 
   private save(): void {
-    writeKeptPaths(this.workspace, {
+    writeKeptPaths(this.copy, {
       keep: this.keep,
       kept: [...this.roots].filter((path) => !this.keep.includes(path)),
     })
   }
 
   private at(path: string): ReturnType<typeof statIfExists> {
-    return statIfExists(`${this.workspace.folder}/${path}`)
+    return statIfExists(`${this.copy.folder}/${path}`)
   }
 }
 
@@ -339,7 +337,7 @@ class Copy {
  * than the build output, so it gets that command's end time. The order of the mtimes is preserved.
  */
 export function mtimesFor(
-  { state: { endedMs } }: Workspace,
+  { state: { endedMs } }: FolderCopy,
   { files }: FolderChanges,
 ): MtimeChooser | undefined {
   if (endedMs === undefined) return undefined

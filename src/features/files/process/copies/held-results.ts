@@ -3,7 +3,7 @@
  *
  *   <execution>/tree       the files
  *   <execution>/manifest   their list
- *   <execution>/place      the workspace that they came from
+ *   <execution>/place      the copy that they came from
  *   <execution>/until      marks the results of a cancelled task; only versions up to 0.4 read the time in it
  */
 
@@ -21,7 +21,7 @@ import { type StoredFileTree, TreeManifestStore } from '../tree-manifests.ts'
 import { walk, withPrivacy } from '../walk.ts'
 
 const BLOCK_BYTES = 512
-/** The place of results that share their files with the store. They must not go back into a copy, where a command could change them. */
+/** In place of a copy, marks results that share their files with the store. They must not go back into a copy, where a command could change them. */
 const LINKED = 'linked'
 
 export class HeldResults extends TreeManifestStore {
@@ -29,12 +29,12 @@ export class HeldResults extends TreeManifestStore {
     return join(this.folderOf(execution), 'tree')
   }
 
-  placeOf(execution: string): string | undefined {
+  copyIdOf(execution: string): string | undefined {
     return readNonEmptyText(join(this.folderOf(execution), 'place'))
   }
 
-  setPlace(execution: string, place: string): void {
-    writeFileSync(join(this.folderOf(execution), 'place'), place)
+  setCopyId(execution: string, id: string): void {
+    writeFileSync(join(this.folderOf(execution), 'place'), id)
   }
 
   list(): string[] {
@@ -77,7 +77,7 @@ export class HeldResults extends TreeManifestStore {
   /** Gives this machine's keeper the results as hard links, which take no space. @returns `undefined` if they are not here, or damaged. */
   linkInto(execution: string, target: string): StoredFileTree | undefined {
     const tree = this.find(execution)
-    if (tree === undefined || (this.placeOf(execution) !== LINKED && findDamagedResults(tree).size > 0))
+    if (tree === undefined || (this.copyIdOf(execution) !== LINKED && findDamagedResults(tree).size > 0))
       return undefined
     replaceFileSync(join(this.folderOf(execution), 'place'), LINKED)
     for (const entry of tree.entries) {
@@ -95,7 +95,7 @@ export class HeldResults extends TreeManifestStore {
     const tree = this.get(execution)
     const { folder, deleted } = tree
     // A link changes the stamps of its file.
-    if (this.placeOf(execution) === LINKED) return new ServedTree({ ...tree, tolerates: 'changes' })
+    if (this.copyIdOf(execution) === LINKED) return new ServedTree({ ...tree, tolerates: 'changes' })
     const remains = new Map(Array.from(findDamagedResults(tree), (path) => [path, `${folder}/${path}`]))
     return new ServedTree({
       folder,

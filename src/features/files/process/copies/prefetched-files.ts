@@ -34,8 +34,8 @@ import { fileEntry, sizeOf } from '../walk.ts'
 import type { CopyBaselines } from './copy-baselines.ts'
 import { copyOut, spareOf } from './file-preloader.ts'
 import type { PrefetchedFileTaker } from './fill.ts'
+import type { FolderCopies, FolderCopy } from './folder-copies.ts'
 import type { HeldResults } from './held-results.ts'
-import type { Workspace, Workspaces } from './workspaces.ts'
 
 /** It lacks the modification time, which the submitter moves forward when an earlier task's results arrive. */
 const identify = ({ size, ctimeMs, ino }: FileStamps): string => `${size} ${ctimeMs} ${ino}`
@@ -45,14 +45,14 @@ const statIfReadable = (path: string): ReturnType<typeof statIfExists> =>
 
 export class PrefetchedFiles {
   private readonly root: string
-  private readonly workspaces: Workspaces
+  private readonly copies: FolderCopies
   private readonly baselines: CopyBaselines
   private readonly held: HeldResults
   private readonly turns = new KeyedSerialQueue()
 
-  constructor(root: string, workspaces: Workspaces, baselines: CopyBaselines, held: HeldResults) {
+  constructor(root: string, copies: FolderCopies, baselines: CopyBaselines, held: HeldResults) {
     this.root = root
-    this.workspaces = workspaces
+    this.copies = copies
     this.baselines = baselines
     this.held = held
   }
@@ -97,11 +97,11 @@ export class PrefetchedFiles {
   }
 
   private async fetchInTurn(
-    { id, workspace, name, from, bytesMax = Number.POSITIVE_INFINITY }: FilesOpRequest<'prefetch'>,
+    { id, folderId, name, from, bytesMax = Number.POSITIVE_INFINITY }: FilesOpRequest<'prefetch'>,
     running: FilesOperationContext,
   ): Promise<FilesOpResult<'prefetch'>> {
     const folder = this.folderOf(id, name)
-    const copies = this.workspaces.list().filter(({ place }) => this.workspaces.isCopyOf(place, workspace))
+    const copies = this.copies.list().filter(({ id }) => this.copies.isCopyOf(id, folderId))
     const listed = copies[0] && this.baselines.indexOf(copies[0]).whole?.listed
     using transfer = await IncomingTreeTransfer.open(from, running, new Greeting(undefined, {}, listed))
     const { placed, about } = transfer.told
@@ -125,7 +125,7 @@ export class PrefetchedFiles {
     if (bytes > LIMITS.prefetchedDiskShare * freeBytesForDownload(readDiskSpace(dirname(this.root))))
       return { missingBytes: bytes }
     mkdirSync(folder, { recursive: true, mode: 0o700 })
-    const others = this.workspaces.ofSameOwner({ place: escapeIdAsFolderName(workspace) })
+    const others = this.copies.ofSameOwner({ id: escapeIdAsFolderName(folderId) })
     const files: WantedFile[] = []
     for (const { entry, index, path } of missing) {
       running.signal.throwIfAborted()
@@ -146,11 +146,9 @@ export class PrefetchedFiles {
   }
 
   /** Whether filling a copy will find the file in a copy or among the results. A wrong answer costs only time. */
-  private buildLocalLookup(copies: readonly Workspace[]): (entry: FileEntry) => boolean {
+  private buildLocalLookup(copies: readonly FolderCopy[]): (entry: FileEntry) => boolean {
     const indexes = copies.map((one) => this.baselines.indexOf(one))
-    const results = this.held
-      .list()
-      .filter((one) => copies.some(({ place }) => place === this.held.placeOf(one)))
+    const results = this.held.list().filter((one) => copies.some(({ id }) => id === this.held.copyIdOf(one)))
     const folders = [
       ...copies.map(({ folder }) => folder),
       ...results.map((one) => this.held.treeFolderOf(one)),
@@ -175,8 +173,8 @@ export class PrefetchedFiles {
 
 /** Begins with an older version, or with a file of the same path and size in another folder, so that only differences are sent. */
 async function copyOtherVersion(
-  copies: readonly Workspace[],
-  others: readonly Workspace[],
+  copies: readonly FolderCopy[],
+  others: readonly FolderCopy[],
   entry: FileEntry,
   to: string,
 ): Promise<void> {

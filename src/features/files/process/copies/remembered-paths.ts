@@ -5,14 +5,14 @@ import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import { type Entry, isFile, pickSmallestWithinBudget } from '../../core/index.ts'
 import { readNonEmptyText } from '../disk.ts'
 import type { PathLeftOnWorker } from '../operations.ts'
+import type { FolderCopies, FolderCopy } from './folder-copies.ts'
 import { LOG_FILE_PATTERN } from './resumed-files.ts'
-import type { Workspace, Workspaces } from './workspaces.ts'
 
-const readOwn = ({ stateFile }: Workspace): string[] =>
+const readOwn = ({ stateFile }: FolderCopy): string[] =>
   readNonEmptyText(stateFile('remembered'))?.split('\0') ?? []
 
-export const listRememberedPaths = (workspaces: Workspaces, workspace: Workspace): string[] => [
-  ...new Set(workspaces.listOfFolder(workspace).flatMap(readOwn)),
+export const listRememberedPaths = (copies: FolderCopies, copy: FolderCopy): string[] => [
+  ...new Set(copies.listOfFolder(copy).flatMap(readOwn)),
 ]
 
 /**
@@ -20,16 +20,16 @@ export const listRememberedPaths = (workspaces: Workspaces, workspace: Workspace
  * @returns the result that is the first of its folder to name a copy, since that path means nothing at home.
  */
 export function recordRememberedPaths(
-  workspaces: Workspaces,
-  workspace: Workspace,
+  copies: FolderCopies,
+  copy: FolderCopy,
   results: { readonly folder: string; readonly entries: readonly Entry[] },
   origin: string,
 ): PathLeftOnWorker[] {
-  const all = workspaces.listOfFolder(workspace)
+  const all = copies.listOfFolder(copy)
   const known = [...new Set(all.flatMap(readOwn))]
   // One copy is enough, because a mount at its path also covers the others.
-  const copies = known.some((path) => path !== origin) ? [] : all.map(({ folder }) => folder)
-  const sought = [...copies, origin].filter((path) => !known.includes(path))
+  const folders = known.some((path) => path !== origin) ? [] : all.map(({ folder }) => folder)
+  const sought = [...folders, origin].filter((path) => !known.includes(path))
   const files = results.entries.filter(isFile).filter(({ path }) => !LOG_FILE_PATTERN.test(path))
   const searched = [...pickSmallestWithinBudget(files, LIMITS.searchedResultBytesMax)].sort(
     (a, b) => a.size - b.size,

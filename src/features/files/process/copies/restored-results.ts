@@ -5,12 +5,12 @@ import { tryOrUndefined } from '../../../../base/index.ts'
 import type { FileEntry, TransferredFileStamps } from '../../core/index.ts'
 import { stampsFromNumbers, stampsToNumbers } from '../../core/index.ts'
 import { readNonEmptyText, statIfExists, staysInsideFolder, systemErrorCode } from '../disk.ts'
-import type { Workspace } from './workspaces.ts'
+import type { FolderCopy } from './folder-copies.ts'
 
 const lineSchema = z.tuple([z.string(), z.array(z.number()).length(8)])
 
 /** The record of results that were moved back into the folder copy after their download. The next upload skips them by their original `stat` values. */
-export function readRestoredResults({ stateFile }: Workspace): Map<string, TransferredFileStamps> {
+export function readRestoredResults({ stateFile }: FolderCopy): Map<string, TransferredFileStamps> {
   const files = new Map<string, TransferredFileStamps>()
   for (const line of readNonEmptyText(stateFile('returned'))?.split('\n') ?? []) {
     // Skip a line that does not parse: a full disk may have truncated it.
@@ -24,7 +24,7 @@ export function readRestoredResults({ stateFile }: Workspace): Map<string, Trans
 
 /** Moves results from the `held` folder back into the folder copy, skipping paths that exist there. */
 export function restoreResultsToCopy(
-  { folder, stateFile }: Pick<Workspace, 'folder' | 'stateFile'>,
+  { folder, stateFile }: Pick<FolderCopy, 'folder' | 'stateFile'>,
   held: string,
   files: readonly FileEntry[],
 ): void {

@@ -21,7 +21,7 @@ import {
   type ServerCopyFacts,
 } from '../../core/index.ts'
 import { readNonEmptyText, statIfExists } from '../disk.ts'
-import type { SyncedWorkspace } from '../operations.ts'
+import type { SyncedCopy } from '../operations.ts'
 import { isDatabase } from '../placing/versions.ts'
 import { hashFiles } from '../scan/git-blobs.ts'
 import { applyChanges } from '../transfer/pull.ts'
@@ -30,7 +30,7 @@ import { type FilesOperationContext, IncomingTreeTransfer } from '../transfer/tr
 import type { GitBlob } from '../transfer/wire.ts'
 import { walk } from '../walk.ts'
 import { type Filling, mtimesFor, readKeptPaths, removeBytecode, setMode, writeKeptPaths } from './fill.ts'
-import type { Workspace } from './workspaces.ts'
+import type { FolderCopy } from './folder-copies.ts'
 
 /** The stamps with which a record lists a path that the server has written. No file has them. */
 const OF_SERVER: FileStamps = { size: 0, mtimeMs: 0, ctimeMs: 0, ino: 1 }
@@ -52,12 +52,12 @@ const stateSchema = z.object({
 })
 type State = z.output<typeof stateSchema>
 
-export const readServerState = ({ stateFile }: Workspace): State =>
+export const readServerState = ({ stateFile }: FolderCopy): State =>
   stateSchema.parse(JSON.parse(readNonEmptyText(stateFile('server-files')) ?? '{}'))
 
-function changeState(workspace: Workspace, change: Partial<State>): void {
-  const state = { ...readServerState(workspace), ...change }
-  replaceFileSync(workspace.stateFile('server-files'), JSON.stringify(state))
+function changeState(copy: FolderCopy, change: Partial<State>): void {
+  const state = { ...readServerState(copy), ...change }
+  replaceFileSync(copy.stateFile('server-files'), JSON.stringify(state))
 }
 
 const blobKeyOf = ({ id, path }: GitBlob): string => `${id} ${path}`
@@ -65,26 +65,24 @@ const blobKeyOf = ({ id, path }: GitBlob): string => `${id} ${path}`
 const withBlobs = (state: State, blobs: readonly GitBlob[]): string[] =>
   [...new Set([...state.blobs, ...blobs.filter(({ id }) => id).map(blobKeyOf)])].slice(-BLOBS_MAX)
 
-export function recordUploadedBlobs(workspace: Workspace, blobs: readonly GitBlob[]): void {
-  changeState(workspace, { blobs: withBlobs(readServerState(workspace), blobs) })
+export function recordUploadedBlobs(copy: FolderCopy, blobs: readonly GitBlob[]): void {
+  changeState(copy, { blobs: withBlobs(readServerState(copy), blobs) })
 }
 
-export function recordDownloadedVersions(workspace: Workspace, entries: readonly Entry[]): void {
-  const [{ folder }, state] = [workspace, readServerState(workspace)]
+export function recordDownloadedVersions(copy: FolderCopy, entries: readonly Entry[]): void {
+  const [{ folder }, state] = [copy, readServerState(copy)]
   const known = Map.groupBy(state.downloaded, ({ path }) => path)
   const isNew = (entry: FileEntry): boolean =>
     !known.get(entry.path)?.some((one) => isSameVersion(one, entry))
   // The server may be running, and may have put a link or a pipe in the place of a file.
   const tree = new ServedTree({ folder, within: folder, entries: [], tolerates: 'changes' })
-  const blobs = hashFiles(workspace.state.git ? entries.filter(isFile).filter(isNew) : [], (one) =>
-    tree.read(one),
-  )
+  const blobs = hashFiles(copy.state.git ? entries.filter(isFile).filter(isNew) : [], (one) => tree.read(one))
   for (const { path, size, mtimeMs } of entries.filter(isFile)) {
     const others = (known.get(path) ?? []).filter((one) => !isSameVersion(one, { size, mtimeMs }))
     known.delete(path)
     known.set(path, [...others, { path, size, mtimeMs }].slice(-DOWNLOADED_VERSIONS_MAX))
   }
-  changeState(workspace, {
+  changeState(copy, {
     downloaded: [...known.values()].flat().slice(-LIMITS.folderEntriesMax),
     blobs: withBlobs(state, blobs),
   })
@@ -92,13 +90,13 @@ export function recordDownloadedVersions(workspace: Workspace, entries: readonly
 
 /** Looks only at the paths of this upload and the last one, so the amount of data does not matter. */
 export async function updateServerCopy(
-  { workspace, record, from, greeting, findContent, preload }: Filling,
+  { copy, record, from, greeting, findContent, preload }: Filling,
   running: FilesOperationContext,
-): Promise<SyncedWorkspace> {
-  const { folder } = workspace
+): Promise<SyncedCopy> {
+  const { folder } = copy
   using transfer = await IncomingTreeTransfer.open(from, running, greeting)
   const { placed, about: { keep = [], git, blobs = [], newer = [] } = {} } = transfer.told
-  const [state, before, wanted] = [readServerState(workspace), record.list(), placed.entries]
+  const [state, before, wanted] = [readServerState(copy), record.list(), placed.entries]
   const [updating, downloaded] = [new Set(state.updating), Map.groupBy(state.downloaded, ({ path }) => path)]
   const wantedPaths = new Set(pathsOf(wanted))
   const known = new Set([...wantedPaths, ...before.folders, ...before.placed.keys(), ...updating])
@@ -176,14 +174,14 @@ export async function updateServerCopy(
   for (const path of moving) moveAway(path)
   // An old name that a power cut brought back would count as a leftover of this update.
   if (moved.length > 0) await record.barrier.sync()
-  changeState(workspace, {
+  changeState(copy, {
     updating: [
       ...new Set([...updating, ...pathsOf([...changes.links, ...changes.files.map(({ entry }) => entry)])]),
     ],
     refused: [...new Set([...stillRefused, ...refused])],
     displaced: [...new Set([...displaced, ...moving])],
   })
-  writeKeptPaths(workspace, { ...readKeptPaths(workspace), keep })
+  writeKeptPaths(copy, { ...readKeptPaths(copy), keep })
   removeBytecode(folder, changes, record)
   for (const { index } of changes.files) placed.unset(index)
   for (const [index, { path }] of wanted.entries()) if (staying.has(path)) placed.set(index, OF_SERVER, false)
@@ -191,18 +189,18 @@ export async function updateServerCopy(
     folder,
     placed,
     entries: wanted.map((entry) => (isUploaded(entry) ? entry : { kind: 'folder', path: entry.path })),
-    record: workspace.record,
+    record: copy.record,
     barrier: record.barrier,
     moveAway,
     modes: 'copied',
     findContent,
-    mtimeOf: mtimesFor(workspace, changes),
+    mtimeOf: mtimesFor(copy, changes),
     preload,
   })
   for (const entry of changes.folders) setMode(folder, entry)
   record.reset(placed)
   await record.barrier.sync()
-  changeState(workspace, { updating: [], blobs: withBlobs(state, blobs) })
+  changeState(copy, { updating: [], blobs: withBlobs(state, blobs) })
   notices.push(...notice('files.not_in_snapshot', { paths: newer }))
   const texts = notices.slice(0, LIMITS.folderWarningsMax).map(({ text }) => text)
   return { folder, files: changes.files.length, bytes, ...(git && { git }), notices: texts }

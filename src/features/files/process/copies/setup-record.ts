@@ -13,16 +13,16 @@ import { listFolderIfExists, readNonEmptyText, removeTree, statIfExists } from '
 import { walk } from '../walk.ts'
 import { type CopyBaseline, findCopyChanges } from './changes.ts'
 import type { FolderCopyIndex } from './copy-index.ts'
-import type { Workspace } from './workspaces.ts'
+import type { FolderCopy } from './folder-copies.ts'
 
 /** A setup whose results are dropped must be undone as a whole. Its stamps in a cache would keep it from making them again. */
-export function interruptSetupWithResults({ folder }: Workspace, before: CopyBaseline): void {
+export function interruptSetupWithResults({ folder }: FolderCopy, before: CopyBaseline): void {
   const { entries, gone } = findCopyChanges(folder, before, { hasEnded: true })
   if (entries.length + gone.size > 0) replaceFileSync(setupFileOf(folder), SETUP_RUNNING_MARKER)
 }
 
 /** Deletes every environment or cache that an interrupted setup wrote to, because tools would trust a half-installed package. */
-export function discardInterruptedSetup({ folder }: Workspace, before: CopyBaseline): boolean {
+export function discardInterruptedSetup({ folder }: FolderCopy, before: CopyBaseline): boolean {
   if (readNonEmptyText(setupFileOf(folder))?.trim() !== SETUP_RUNNING_MARKER) return false
   const { entries, stays } = findCopyChanges(
     folder,
@@ -47,7 +47,7 @@ export function discardInterruptedSetup({ folder }: Workspace, before: CopyBasel
 
 /** Rewrites the setup file to list only the paths that the setup created, not uploaded ones. The setup reruns if a listed path is missing. */
 export function recordWhatSetupMade(
-  { folder }: Workspace,
+  { folder }: FolderCopy,
   results: readonly Entry[],
   record: FolderCopyIndex,
   beganMs = 0,

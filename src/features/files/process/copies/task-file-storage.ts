@@ -13,20 +13,20 @@ import {
 } from '../../core/index.ts'
 import { emptyTrash, escapeIdAsFolderName, listFolderIfExists, moveToTrash, readDiskSpace } from '../disk.ts'
 import type { CleanUpRequest, CleanUpSummary, FilesOpRequest, StoredFilesListing } from '../operations.ts'
+import type { FolderCopies } from './folder-copies.ts'
 import type { HeldResults } from './held-results.ts'
 import type { PrefetchedFiles } from './prefetched-files.ts'
-import type { Workspaces } from './workspaces.ts'
 
 export class TaskFileStorage {
   private readonly folder: string
-  private readonly workspaces: Workspaces
+  private readonly copies: FolderCopies
   private readonly held: HeldResults
   private readonly prefetched: PrefetchedFiles
 
   /** @param folder the `files` subfolder of the node's data directory. */
-  constructor(folder: string, workspaces: Workspaces, held: HeldResults, prefetched: PrefetchedFiles) {
+  constructor(folder: string, copies: FolderCopies, held: HeldResults, prefetched: PrefetchedFiles) {
     this.prefetched = prefetched
-    this.workspaces = workspaces
+    this.copies = copies
     this.held = held
     this.folder = folder
   }
@@ -38,7 +38,7 @@ export class TaskFileStorage {
   ): Promise<StoredFilesListing> {
     mkdirSync(this.folder, { recursive: true })
     const copies: StoredFilesListing['copies'] = []
-    for (const { place: id, state } of this.workspaces.list()) {
+    for (const { id, state } of this.copies.list()) {
       const root = this.at('workspaces', id)
       const usedUnixMs = changedAt(join(root, STATE_FOLDER_NAME))
       if (usedUnixMs === undefined) continue
@@ -71,11 +71,11 @@ export class TaskFileStorage {
         ...(size ?? (await sizeOnDisk(folder, undefined, counted))),
       })
     const results: StoredFilesListing['results'] = []
-    const uncollected = this.workspaces
+    const uncollected = this.copies
       .list()
       .flatMap(({ state }) => (state.phase === 'collecting' ? state.holders : []))
     for (const execution of new Set([...this.held.list(), ...uncollected])) {
-      const [id, holding] = [escapeIdAsFolderName(execution), this.workspaces.of(execution)?.state]
+      const [id, holding] = [escapeIdAsFolderName(execution), this.copies.of(execution)?.state]
       if (holding !== undefined && holding.phase !== 'collecting') continue
       const sinceUnixMs = holding?.endedMs
         ? Math.floor(holding.endedMs)
@@ -101,7 +101,7 @@ export class TaskFileStorage {
 
   /** Deletes expired files, and evicts copies if space is short. */
   async cleanUp({
-    workspaces,
+    folderIds,
     tasks,
     copiesMin,
     clockSpans = [],
@@ -126,14 +126,14 @@ export class TaskFileStorage {
     const repositories: { id: string; path: string }[] = []
     const kept = await this.list({ clockSpans, caches }, (id, path) => repositories.push({ id, path }))
     // After a lost connection, no execution holds a partly uploaded copy, but the retry still needs it.
-    const isNeeded = (id: string): boolean => workspaces.some((workspace) => id.startsWith(workspace))
+    const isNeeded = (id: string): boolean => folderIds.some((folderId) => id.startsWith(folderId))
     const copies = kept.copies.map((copy) => ({ ...copy, isTaken: copy.isTaken || isNeeded(copy.id) }))
     const chosen = chooseDeletions({ ...kept, copies }, copiesMin)
     // A command may have taken a copy while the sizes were measured.
     const gone = copies.filter(
       ({ id, isCache }) =>
         chosen.copies.includes(id) &&
-        (isCache || this.workspaces.delete(this.workspaces.at(id), 'eviction') || this.prefetched.delete(id)),
+        (isCache || this.copies.delete(this.copies.at(id), 'eviction') || this.prefetched.delete(id)),
     )
     const expired = kept.results.filter(({ id }) => chosen.results.includes(id))
     for (const { execution } of expired) await this.deleteResults({ execution })
@@ -151,8 +151,8 @@ export class TaskFileStorage {
 
   /** Results that are not collected go with their whole copy, because that needs no free space. */
   deleteResults({ execution }: FilesOpRequest<'deleteResults'>): Promise<null> {
-    return this.workspaces.inTurn(execution, async () => {
-      const isInCopy = this.workspaces.delete(this.workspaces.of(execution), { resultsOf: execution })
+    return this.copies.inTurn(execution, async () => {
+      const isInCopy = this.copies.delete(this.copies.of(execution), { resultsOf: execution })
       this.held.forget(execution)
       if (isInCopy) await emptyTrash(this.folder)
       return null
@@ -160,8 +160,8 @@ export class TaskFileStorage {
   }
 
   async deleteServerCopy({ server }: FilesOpRequest<'deleteServerCopy'>): Promise<null> {
-    this.workspaces.delete(
-      this.workspaces.findOrRuleOut((state) => state.server === server),
+    this.copies.delete(
+      this.copies.findOrRuleOut((state) => state.server === server),
       { dataOf: server },
     )
     await emptyTrash(this.folder)

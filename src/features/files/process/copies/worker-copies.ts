@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path'
 import { MiB, notice } from '../../../../base/index.ts'
 import { type Entry, haveSameStamps, isAtOrBelow, isFile, STATE_FOLDER_NAME } from '../../core/index.ts'
 import { removeTree, statIfExists, staysInsideFolder, toReadError } from '../disk.ts'
-import type { FilesOpRequest, SyncedWorkspace, WorkspaceSyncRequest } from '../operations.ts'
+import type { CopySyncRequest, FilesOpRequest, SyncedCopy } from '../operations.ts'
 import { copyTree } from '../transfer/copy.ts'
 import type { Greeting } from '../transfer/greeting.ts'
 import type { FilesOperationContext } from '../transfer/transfer.ts'
@@ -14,55 +14,49 @@ import type { StoredFileTree } from '../tree-manifests.ts'
 import type { CopyBaselines } from './copy-baselines.ts'
 import { LocalFilePreloader, saveFileForReuse } from './file-preloader.ts'
 import { greetForCopy, type PrefetchedFileTaker, readKeptPaths, syncFolderCopy } from './fill.ts'
+import { type FolderCopies, type FolderCopy, folderIdOf } from './folder-copies.ts'
 import { findDamagedResults, type HeldResults } from './held-results.ts'
 import type { RecentResults } from './recent-results.ts'
 import { listRememberedPaths } from './remembered-paths.ts'
 import { restoreResultsToCopy } from './restored-results.ts'
 import { restoreOtherFiles, restoreRecentCheckpoints } from './resumed-files.ts'
 import { recordUploadedBlobs, updateServerCopy } from './server-copy.ts'
-import { folderIdOf, type Workspace, type Workspaces } from './workspaces.ts'
 
 export class WorkerCopies {
   private readonly local = new LocalFilePreloader()
   /** The executions that have sent their hello through the nodes, and wait for the reply. */
   private readonly greetings = new Map<string, Greeting>()
-  private readonly workspaces: Workspaces
+  private readonly copies: FolderCopies
   private readonly baselines: CopyBaselines
   private readonly held: HeldResults
   private readonly recent: RecentResults
 
-  constructor(workspaces: Workspaces, baselines: CopyBaselines, held: HeldResults, recent: RecentResults) {
-    this.workspaces = workspaces
+  constructor(copies: FolderCopies, baselines: CopyBaselines, held: HeldResults, recent: RecentResults) {
+    this.copies = copies
     this.baselines = baselines
     this.held = held
     this.recent = recent
   }
 
   greet(request: FilesOpRequest<'greet'>): Uint8Array {
-    const workspace = this.workspaces.take(request)
-    const record = this.baselines.indexOf(workspace)
-    const greeting = greetForCopy(
-      workspace,
-      record,
-      undefined,
-      this.recent.listChangeTimes(folderIdOf(workspace)),
-    )
+    const copy = this.copies.take(request)
+    const record = this.baselines.indexOf(copy)
+    const greeting = greetForCopy(copy, record, undefined, this.recent.listChangeTimes(folderIdOf(copy)))
     this.greetings.set(request.execution, greeting)
     return greeting.encode()
   }
 
   async fill(
-    request: WorkspaceSyncRequest,
+    request: CopySyncRequest,
     running: FilesOperationContext,
     takePrefetched?: PrefetchedFileTaker,
-  ): Promise<SyncedWorkspace> {
-    const { workspace: id, execution, server, from, isMember = false, resumes, syncsLater = false } = request
-    const workspace =
-      (this.greetings.has(execution) && this.workspaces.of(execution)) || this.workspaces.take(request)
+  ): Promise<SyncedCopy> {
+    const { folderId, execution, server, from, isMember = false, resumes, syncsLater = false } = request
+    const copy = (this.greetings.has(execution) && this.copies.of(execution)) || this.copies.take(request)
     try {
-      const isUpdate = workspace.state.server !== undefined
-      if (isUpdate) this.baselines.discardLatestSetup(workspace)
-      const record = this.baselines.indexOf(workspace)
+      const isUpdate = copy.state.server !== undefined
+      if (isUpdate) this.baselines.discardLatestSetup(copy)
+      const record = this.baselines.indexOf(copy)
       const left = resumes && this.held.find(resumes.execution)
       const greeted = this.greetings.get(execution)
       // The reply to an earlier hello does not know the revision from which the last attempt began.
@@ -71,89 +65,88 @@ export class WorkerCopies {
       this.greetings.delete(execution)
       const filled = await (isUpdate ? updateServerCopy : syncFolderCopy)(
         {
-          workspace,
+          copy,
           record,
           from: isAnswered ? from : { ...from, opening: undefined },
-          greeting: isAnswered ? greeted : greetForCopy(workspace, record, left?.about?.basis, []),
-          findContent: (entry) => this.recent.find(folderIdOf(workspace), entry),
+          greeting: isAnswered ? greeted : greetForCopy(copy, record, left?.about?.basis, []),
+          findContent: (entry) => this.recent.find(folderIdOf(copy), entry),
           isMember,
           takePrefetched,
-          onBlobs: (blobs) => server && recordUploadedBlobs(workspace, blobs),
-          fetch: (wanted) => this.returnWanted(id, workspace, wanted),
-          preload: (files) =>
-            this.local.preload(workspace, this.workspaces.ofSameOwner(workspace), files, running),
+          onBlobs: (blobs) => server && recordUploadedBlobs(copy, blobs),
+          fetch: (wanted) => this.returnWanted(folderId, copy, wanted),
+          preload: (files) => this.local.preload(copy, this.copies.ofSameOwner(copy), files, running),
         },
         running,
       )
-      const atMs = workspace.touch()
+      const atMs = copy.touch()
       const isResumed = resumes && left && left.about?.basis === record.hash
       if (isResumed) {
         const isUploaded = (path: string): boolean => record.find(path) !== undefined
-        await restoreOtherFiles(workspace.folder, withoutDamaged(left, isUploaded), resumes.checkpoint)
+        await restoreOtherFiles(copy.folder, withoutDamaged(left, isUploaded), resumes.checkpoint)
       }
-      this.baselines.forgetSyncs(workspace)
-      record.barrier.add(dirname(workspace.folder))
+      this.baselines.forgetSyncs(copy)
+      record.barrier.add(dirname(copy.folder))
       // After a failure, the record is read again without its seal.
-      if (syncsLater) record.barrier.syncLater(() => this.baselines.dropIndex(workspace))
+      if (syncsLater) record.barrier.syncLater(() => this.baselines.dropIndex(copy))
       else await record.barrier.sync()
-      workspace.apply({ type: 'filled', execution, atMs, git: filled.git, server })
+      copy.apply({ type: 'filled', execution, atMs, git: filled.git, server })
       if (!request.startsLater) await this.start({ execution })
       const detail = `${resumes?.checkpoint ? ' with only its checkpoints' : ' afresh'}, because the files of its last attempt could not be put back`
       const lost = notice('files.restarted', { task: 'the task', detail }).map(({ text }) => text)
       const notices = resumes && !isResumed ? { notices: [...(filled.notices ?? []), ...lost] } : {}
-      return { ...filled, ...notices, ...this.listNeighbours(workspace) }
+      return { ...filled, ...notices, ...this.listNeighbours(copy) }
     } catch (thrown) {
-      this.baselines.dropIndex(workspace)
+      this.baselines.dropIndex(copy)
       throw thrown
     } finally {
-      this.local.end(workspace)
+      this.local.end(copy)
     }
   }
 
   /** From here on the copy owes its results, also after a power cut. */
   async start({ execution }: FilesOpRequest<'start'>): Promise<null> {
-    const workspace = this.workspaces.get(execution)
-    workspace.apply({ type: 'start', execution })
-    await workspace.syncState()
+    const copy = this.copies.get(execution)
+    copy.apply({ type: 'start', execution })
+    await copy.syncState()
     return null
   }
 
   async reenter({
-    workspace: id,
+    folderId,
     execution,
-  }: FilesOpRequest<'reenter'>): Promise<Pick<SyncedWorkspace, 'folder' | 'git'> | null> {
-    const workspace = this.workspaces.findOrRuleOut(({ holders }) => holders.includes(execution), id)
-    if (!workspace?.allows({ type: 'reenter', execution })) return null
+  }: FilesOpRequest<'reenter'>): Promise<Pick<SyncedCopy, 'folder' | 'git'> | null> {
+    const copy = this.copies.findOrRuleOut(({ holders }) => holders.includes(execution), folderId)
+    if (!copy?.allows({ type: 'reenter', execution })) return null
     const {
       folder,
       state: { git, server },
-    } = workspace
+    } = copy
     if (statIfExists(folder) === undefined) {
-      this.workspaces.delete(workspace, server === undefined ? { resultsOf: execution } : { dataOf: server })
+      this.copies.delete(copy, server === undefined ? { resultsOf: execution } : { dataOf: server })
       return null
     }
-    this.baselines.discardLatestSetup(workspace)
-    workspace.apply({ type: 'reenter', execution })
-    await workspace.syncState()
-    return { folder, ...(git && { git }), ...this.listNeighbours(workspace) }
+    this.baselines.discardLatestSetup(copy)
+    copy.apply({ type: 'reenter', execution })
+    await copy.syncState()
+    return { folder, ...(git && { git }), ...this.listNeighbours(copy) }
   }
 
   join({ execution, beside }: FilesOpRequest<'join'>): Promise<boolean> {
-    return this.workspaces.inTurn(beside, async () => {
-      const workspace = this.workspaces.get(beside)
-      if ((this.workspaces.of(execution) ?? workspace) !== workspace) return false
-      workspace.apply({ type: 'join', execution })
-      await workspace.syncState()
+    return this.copies.inTurn(beside, async () => {
+      const copy = this.copies.get(beside)
+      if ((this.copies.of(execution) ?? copy) !== copy) return false
+      copy.apply({ type: 'join', execution })
+      await copy.syncState()
       return true
     })
   }
 
   release({ execution }: FilesOpRequest<'release'>): Promise<null> {
     this.greetings.delete(execution)
-    return this.workspaces.inTurn(execution, async () => {
-      const workspace = this.workspaces.of(execution)
-      workspace?.apply({ type: 'release', execution })
-      await workspace?.syncState()
+    return this.copies.inTurn(execution, async () => {
+      const copy = this.copies.of(execution)
+      copy?.apply({ type: 'release', execution })
+      await copy?.syncState()
       return null
     })
   }
@@ -162,15 +155,13 @@ export class WorkerCopies {
     { execution, below, from }: FilesOpRequest<'restore'>,
     running: FilesOperationContext,
   ): Promise<null> {
-    const workspace = this.workspaces.get(execution)
-    const to = join(workspace.folder, below)
-    if (!staysInsideFolder(workspace.folder, below))
-      throw toReadError('it is a link, or lies behind one', below)
+    const copy = this.copies.get(execution)
+    const to = join(copy.folder, below)
+    if (!staysInsideFolder(copy.folder, below)) throw toReadError('it is a link, or lies behind one', below)
     // Clears the download's staging folder, because an earlier command may have left links in it.
-    if (!isAtOrBelow(workspace.folder, to.replace(/\/$/, '')))
-      removeTree(join(dirname(to), STATE_FOLDER_NAME))
+    if (!isAtOrBelow(copy.folder, to.replace(/\/$/, ''))) removeTree(join(dirname(to), STATE_FOLDER_NAME))
     const { told } = await copyTree({ from, to, makesParents: true }, running)
-    const { placed } = this.baselines.indexOf(workspace).list()
+    const { placed } = this.baselines.indexOf(copy).list()
     for (const path of told.deleted)
       if (placed.has(`${below}/${path}`) && staysInsideFolder(to, dirname(path)))
         rmSync(`${to}/${path}`, { force: true })
@@ -180,58 +171,56 @@ export class WorkerCopies {
   async restoreRecent({ execution, below, previous }: FilesOpRequest<'restoreRecent'>): Promise<string[]> {
     const left = this.held.find(previous)
     if (left === undefined) return []
-    const workspace = this.workspaces.get(execution)
-    const warnings = await restoreRecentCheckpoints(workspace.folder, left, below, findDamagedResults(left))
-    await this.baselines.syncChanges(workspace)
+    const copy = this.copies.get(execution)
+    const warnings = await restoreRecentCheckpoints(copy.folder, left, below, findDamagedResults(left))
+    await this.baselines.syncChanges(copy)
     return warnings
   }
 
   /** Does nothing once the execution has ended. */
   async saveCheckpoints({ execution, below }: FilesOpRequest<'saveCheckpoints'>): Promise<null> {
-    const workspace = this.workspaces.of(execution)
+    const copy = this.copies.of(execution)
     const event = { type: 'synced', execution, atMs: Date.now() } as const
-    if (!workspace?.allows(event)) return null
-    await this.baselines
-      .syncOf(workspace)
-      .syncCheckpoints(workspace, this.baselines.read(workspace).before, below)
-    if (workspace.allows(event)) workspace.apply(event)
+    if (!copy?.allows(event)) return null
+    await this.baselines.syncOf(copy).syncCheckpoints(copy, this.baselines.read(copy).before, below)
+    if (copy.allows(event)) copy.apply(event)
     return null
   }
 
   /** Deletes results that their submitter has downloaded, and keeps their files for the next command. */
   acknowledge({ execution }: FilesOpRequest<'acknowledge'>): null {
     // The submitter cannot have results that are not collected.
-    if (this.workspaces.of(execution) !== undefined) return null
-    const workspace = this.workspaces.at(this.held.placeOf(execution))
-    const held = workspace && this.held.find(execution)
-    if (workspace !== undefined && held !== undefined) {
+    if (this.copies.of(execution) !== undefined) return null
+    const copy = this.copies.at(this.held.copyIdOf(execution))
+    const held = copy && this.held.find(execution)
+    if (copy !== undefined && held !== undefined) {
       const files = held.entries.filter(isFile)
       // An execution that still waits for its whole list has not looked at the copy yet.
       const isUntouched = (holder: string): boolean =>
         this.greetings.has(holder) && this.greetings.get(holder)?.wishes.changes === undefined
-      if (workspace.state.holders.every(isUntouched) && !workspace.state.server)
-        restoreResultsToCopy(workspace, held.folder, files)
-      else for (const entry of files) if (entry.size >= MiB) saveFileForReuse(workspace, held.folder, entry)
+      if (copy.state.holders.every(isUntouched) && !copy.state.server)
+        restoreResultsToCopy(copy, held.folder, files)
+      else for (const entry of files) if (entry.size >= MiB) saveFileForReuse(copy, held.folder, entry)
     }
     this.held.forget(execution)
     return null
   }
 
-  private listNeighbours(workspace: Workspace): Pick<SyncedWorkspace, 'copies' | 'keep' | 'remembered'> {
+  private listNeighbours(copy: FolderCopy): Pick<SyncedCopy, 'copies' | 'keep' | 'remembered'> {
     return {
-      copies: this.workspaces.listOfFolder(workspace).map(({ folder }) => folder),
-      keep: [...readKeptPaths(workspace).keep],
-      remembered: listRememberedPaths(this.workspaces, workspace),
+      copies: this.copies.listOfFolder(copy).map(({ folder }) => folder),
+      keep: [...readKeptPaths(copy).keep],
+      remembered: listRememberedPaths(this.copies, copy),
     }
   }
 
   /** Moves stored results into the copy if the new upload lists them unchanged. That proves their download, even before it is acknowledged. */
-  private returnWanted(id: string, workspace: Workspace, wanted: TransferredTreeRecord): void {
+  private returnWanted(folderId: string, copy: FolderCopy, wanted: TransferredTreeRecord): void {
     for (const execution of this.held.list()) {
-      const place = this.held.placeOf(execution)
+      const id = this.held.copyIdOf(execution)
       const held =
-        place !== undefined && this.workspaces.isCopyOf(place, id) ? this.held.find(execution) : undefined
-      if (held === undefined || this.workspaces.of(execution) !== undefined) continue
+        id !== undefined && this.copies.isCopyOf(id, folderId) ? this.held.find(execution) : undefined
+      if (held === undefined || this.copies.of(execution) !== undefined) continue
       const files = held.entries.filter(isFile).filter((entry) => {
         const source = wanted.find(entry.path)?.source
         return source !== undefined && haveSameStamps(source, entry)
@@ -240,7 +229,7 @@ export class WorkerCopies {
       // The list changes first, because a listed file that is missing counts as damaged.
       const moved = new Set<Entry>(files)
       this.held.keep(execution, { ...held, entries: held.entries.filter((entry) => !moved.has(entry)) })
-      restoreResultsToCopy(workspace, held.folder, files)
+      restoreResultsToCopy(copy, held.folder, files)
     }
   }
 }

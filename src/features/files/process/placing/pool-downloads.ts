@@ -25,7 +25,7 @@ export class PoolDownloadTracker {
     const known = cached.get(copy) ?? { read: since, delivered: new Map() }
     cached.delete(copy)
     cached.set(copy, known)
-    if (cached.size > LIMITS.workspaceCopiesMax) cached.delete(cached.keys().next().value ?? copy)
+    if (cached.size > LIMITS.folderCopiesMax) cached.delete(cached.keys().next().value ?? copy)
     for (const { revision, copy: from, manifest, deleted } of this.log.since(folder, known.read)) {
       known.read = revision
       if (from?.of !== 'pool' || from.id !== copy) continue

@@ -24,25 +24,25 @@ import { readCopyState, writeCopyState } from './state-file.ts'
 /**
  * A folder in which commands run. It remains afterwards, so that the next command from the same folder of the user finds most files in place.
  *
- *   <place>/<name>                 the folder, with the name that it has at its user
- *   <place>/.populi/state          its record (`core/copy-state.ts`); the other files are lists of paths and refs
- *   <place>/.populi/placed         the transferred files; `changes` has its deltas (`copy-index.ts`)
- *   <place>/.populi/spare/         files removed from the folder, kept for reuse (`file-preloader.ts`)
- *   <place>/.populi/kept           paths that stay in the folder although they were not uploaded
- *   <place>/.populi/returned       results that were put back after their download
- *   <place>/.populi/remembered     the paths of the folder that its results name (`remembered-paths.ts`)
- *   <place>/.populi/server-files   what an update has to know (`server-copy.ts`)
- *   <place>/.populi/refs-<task>    the refs of git before a command (`commits.ts`)
+ *   <id>/<name>                 the folder, with the name that it has at its user
+ *   <id>/.populi/state          its record (`core/copy-state.ts`); the other files are lists of paths and refs
+ *   <id>/.populi/placed         the transferred files; `changes` has its deltas (`copy-index.ts`)
+ *   <id>/.populi/spare/         files removed from the folder, kept for reuse (`file-preloader.ts`)
+ *   <id>/.populi/kept           paths that stay in the folder although they were not uploaded
+ *   <id>/.populi/returned       results that were put back after their download
+ *   <id>/.populi/remembered     the paths of the folder that its results name (`remembered-paths.ts`)
+ *   <id>/.populi/server-files   what an update has to know (`server-copy.ts`)
+ *   <id>/.populi/refs-<task>    the refs of git before a command (`commits.ts`)
  */
-export class Workspace {
+export class FolderCopy {
   /** The name of its directory under `workspaces`. */
-  readonly place: string
+  readonly id: string
   private readonly root: string
   private current: CopyState
 
   constructor(root: string, state: CopyState) {
     this.root = root
-    this.place = basename(root)
+    this.id = basename(root)
     this.current = state
   }
 
@@ -113,10 +113,10 @@ export class Workspace {
 }
 
 /** All copies of a worker. One whose record cannot be read is neither used nor deleted. */
-export class Workspaces {
+export class FolderCopies {
   private readonly root: string
-  private readonly known = new Map<string, Workspace>()
-  /** The error of each place whose record could not be read. `undefined` before the first reading. */
+  private readonly known = new Map<string, FolderCopy>()
+  /** The error of each copy whose record could not be read. `undefined` before the first reading. */
   private unreadable: Map<string, unknown> | undefined
   private readonly turns = new KeyedSerialQueue()
 
@@ -124,122 +124,120 @@ export class Workspaces {
     this.root = root
   }
 
-  list(): Workspace[] {
-    const places = this.unreadable?.keys() ?? listFolderIfExists(this.root)
+  list(): FolderCopy[] {
+    const ids = this.unreadable?.keys() ?? listFolderIfExists(this.root)
     this.unreadable = new Map()
-    for (const place of places) {
+    for (const id of ids) {
       try {
-        const state = readCopyState(join(this.root, place, STATE_FOLDER, 'state'))
-        if (state !== undefined) this.known.set(place, new Workspace(join(this.root, place), state))
+        const state = readCopyState(join(this.root, id, STATE_FOLDER, 'state'))
+        if (state !== undefined) this.known.set(id, new FolderCopy(join(this.root, id), state))
       } catch (thrown) {
-        this.unreadable.set(place, thrown)
+        this.unreadable.set(id, thrown)
       }
     }
     return [...this.known.values()]
   }
 
   /** @throws if there is none, and a copy that cannot be read may be the one. */
-  findOrRuleOut(isWanted: (state: CopyState) => boolean, id?: string): Workspace | undefined {
-    const isMeant = (place: string): boolean => id === undefined || this.isCopyOf(place, id)
-    const found = this.list().find(({ state, place }) => isWanted(state) && isMeant(place))
-    for (const [place, error] of this.unreadable ?? []) if (found === undefined && isMeant(place)) throw error
+  findOrRuleOut(isWanted: (state: CopyState) => boolean, folderId?: string): FolderCopy | undefined {
+    const isMeant = (id: string): boolean => folderId === undefined || this.isCopyOf(id, folderId)
+    const found = this.list().find(({ state, id }) => isWanted(state) && isMeant(id))
+    for (const [id, error] of this.unreadable ?? []) if (found === undefined && isMeant(id)) throw error
     return found
   }
 
-  at(place: string | undefined): Workspace | undefined {
-    return this.list().find((one) => one.place === place)
+  at(id: string | undefined): FolderCopy | undefined {
+    return this.list().find((one) => one.id === id)
   }
 
   /** The copy that an execution holds. */
-  of(execution: string): Workspace | undefined {
+  of(execution: string): FolderCopy | undefined {
     return this.list().find(({ state }) => state.holders.includes(execution))
   }
 
   /** Like `of`. @throws CodedError `files.forgotten` only if it is certain that there is none. */
-  get(execution: string): Workspace {
-    const workspace = this.findOrRuleOut(({ holders }) => holders.includes(execution))
-    if (workspace === undefined) throw new CodedError('files.forgotten', { id: execution })
-    return workspace
+  get(execution: string): FolderCopy {
+    const copy = this.findOrRuleOut(({ holders }) => holders.includes(execution))
+    if (copy === undefined) throw new CodedError('files.forgotten', { id: execution })
+    return copy
   }
 
   /** The copy of a server, which an execution holds or has held last. */
-  ofServer(execution: string): Workspace | undefined {
+  ofServer(execution: string): FolderCopy | undefined {
     return this.list().find(({ state }) => state.server && [state.last, ...state.holders].includes(execution))
   }
 
   /** Runs `work` after the earlier work on the copy of an execution. */
   inTurn<Result>(execution: string, work: () => Promise<Result>): Promise<Result> {
-    const place = this.of(execution)?.place
+    const id = this.of(execution)?.id
     // A record that could not be read may have become readable.
-    return this.turns.run(place ?? execution, () =>
-      place === undefined && this.of(execution) ? this.inTurn(execution, work) : work(),
+    return this.turns.run(id ?? execution, () =>
+      id === undefined && this.of(execution) ? this.inTurn(execution, work) : work(),
     )
   }
 
   /** Gives an execution a copy to fill: the one that it has, that of its server, or the first free one. */
-  take({ workspace: id, name, execution, server }: FilesOpRequest<'greet'>): Workspace {
+  take({ folderId, name, execution, server }: FilesOpRequest<'greet'>): FolderCopy {
     const event = { type: 'take', execution, server } as const
     requireFolderName(name)
-    let workspace =
-      this.of(execution) ?? (server ? this.findOrRuleOut((state) => state.server === server, id) : undefined)
-    if (workspace === undefined) {
-      const place = this.placesOf(id).find(
+    let copy =
+      this.of(execution) ??
+      (server ? this.findOrRuleOut((state) => state.server === server, folderId) : undefined)
+    if (copy === undefined) {
+      const id = this.listCopyIds(folderId).find(
         (one) => this.known.get(one)?.allows(event) ?? !this.unreadable?.has(one),
       )
-      const max = LIMITS.workspaceCopiesMax
-      if (place === undefined)
+      const max = LIMITS.folderCopiesMax
+      if (id === undefined)
         throw limitExceeded('the number of commands that run in the same folder', max + 1, max)
-      workspace = this.known.get(place) ?? new Workspace(join(this.root, place), newCopyState(name))
+      copy = this.known.get(id) ?? new FolderCopy(join(this.root, id), newCopyState(name))
     }
-    workspace.apply(event)
-    this.known.set(workspace.place, workspace)
-    workspace.makeFolder(name)
-    return workspace
+    copy.apply(event)
+    this.known.set(copy.id, copy)
+    copy.makeFolder(name)
+    return copy
   }
 
-  claim({ workspace: id, execution, copy }: FilesOpRequest<'claim'>): boolean {
-    const [place, event] = [basename(dirname(copy)), { type: 'take', execution } as const]
+  claim({ folderId, execution, copy: folder }: FilesOpRequest<'claim'>): boolean {
+    const [id, event] = [basename(dirname(folder)), { type: 'take', execution } as const]
     const own = this.of(execution)
-    if (own !== undefined || !this.isCopyOf(place, id) || this.unreadable?.has(place))
-      return own?.place === place
-    const workspace = this.at(place) ?? new Workspace(join(this.root, place), newCopyState(basename(copy)))
-    if (!workspace.allows(event)) return false
-    workspace.apply(event)
-    this.known.set(place, workspace)
+    if (own !== undefined || !this.isCopyOf(id, folderId) || this.unreadable?.has(id)) return own?.id === id
+    const copy = this.at(id) ?? new FolderCopy(join(this.root, id), newCopyState(basename(folder)))
+    if (!copy.allows(event)) return false
+    copy.apply(event)
+    this.known.set(id, copy)
     return true
   }
 
   /** Moves a copy to the trash. @returns false if it has to stay. */
-  delete(workspace: Workspace | undefined, cause: CopyDeletion): boolean {
-    if (workspace === undefined || !mayDeleteCopy(workspace.state, cause)) return false
+  delete(copy: FolderCopy | undefined, cause: CopyDeletion): boolean {
+    if (copy === undefined || !mayDeleteCopy(copy.state, cause)) return false
     // With its list, the rest of a half-deleted copy would read as deletions by a command.
-    for (const list of ['changes', 'placed'] as const) rmSync(workspace.stateFile(list), { force: true })
-    moveToTrash(join(this.root, workspace.place))
-    return this.known.delete(workspace.place)
+    for (const list of ['changes', 'placed'] as const) rmSync(copy.stateFile(list), { force: true })
+    moveToTrash(join(this.root, copy.id))
+    return this.known.delete(copy.id)
   }
 
   /** All copies of the same folder, the first one first. */
-  listOfFolder(workspace: Workspace): Workspace[] {
-    return this.placesOf(folderIdOf(workspace)).flatMap((place) => this.known.get(place) ?? [])
+  listOfFolder(copy: FolderCopy): FolderCopy[] {
+    return this.listCopyIds(folderIdOf(copy)).flatMap((id) => this.known.get(id) ?? [])
   }
 
-  isCopyOf(place: string, id: string): boolean {
-    return this.placesOf(id).includes(place)
+  isCopyOf(id: string, folderId: string): boolean {
+    return this.listCopyIds(folderId).includes(id)
   }
 
   /** The other copies that were uploaded from the same machine, found by the owner prefix in their names. */
-  ofSameOwner({ place }: Pick<Workspace, 'place'>): Workspace[] {
-    return this.list().filter((one) => one.place !== place && one.place.startsWith(`${place.split('-')[0]}-`))
+  ofSameOwner({ id }: Pick<FolderCopy, 'id'>): FolderCopy[] {
+    return this.list().filter((one) => one.id !== id && one.id.startsWith(`${id.split('-')[0]}-`))
   }
 
-  private placesOf(id: string): string[] {
-    const name = escapeIdAsFolderName(id)
-    return Array.from({ length: LIMITS.workspaceCopiesMax }, (_, at) =>
-      at === 0 ? name : `${name}-${at + 1}`,
-    )
+  private listCopyIds(folderId: string): string[] {
+    const name = escapeIdAsFolderName(folderId)
+    return Array.from({ length: LIMITS.folderCopiesMax }, (_, at) => (at === 0 ? name : `${name}-${at + 1}`))
   }
 }
 
-/** A place is `OWNER-FOLDER`, and from the second copy on `OWNER-FOLDER-NUMBER`. */
-export const folderIdOf = ({ place }: Pick<Workspace, 'place'>): string =>
-  decodeURIComponent(place.split('-', 2).join('-'))
+/** The id of a copy is `OWNER-FOLDER`, and from the second copy on `OWNER-FOLDER-NUMBER`. */
+export const folderIdOf = ({ id }: Pick<FolderCopy, 'id'>): string =>
+  decodeURIComponent(id.split('-', 2).join('-'))

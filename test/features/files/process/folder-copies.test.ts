@@ -2,11 +2,11 @@ import { appendFileSync, readdirSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { LIMITS } from '../../../../src/base/index.ts'
-import { Workspaces } from '../../../../src/features/files/process/copies/workspaces.ts'
+import { FolderCopies } from '../../../../src/features/files/process/copies/folder-copies.ts'
 import { temporaryFolder, write } from './support.ts'
 
 const take = (root: string, execution: string) =>
-  new Workspaces(root).take({ workspace: 'desk-thesis', name: 'thesis', execution })
+  new FolderCopies(root).take({ folderId: 'desk-thesis', name: 'thesis', execution })
 
 test.each([
   ['half a line', '\n{"name":"thesis","phase":"free","holders":[]'],
@@ -14,8 +14,8 @@ test.each([
 ])('a record that ends in %s has its earlier version, and takes a later one', (_, rest) => {
   const root = temporaryFolder()
   appendFileSync(take(root, 'first').stateFile('state'), rest)
-  new Workspaces(root).get('first').apply({ type: 'start', execution: 'first' })
-  expect(new Workspaces(root).get('first').state.phase).toBe('in_use')
+  new FolderCopies(root).get('first').apply({ type: 'start', execution: 'first' })
+  expect(new FolderCopies(root).get('first').state.phase).toBe('in_use')
 })
 
 test('a copy with a damaged record is not given away, and its results are not called absent', () => {
@@ -23,7 +23,7 @@ test('a copy with a damaged record is not given away, and its results are not ca
   const { folder, stateFile } = take(root, 'first')
   writeFileSync(stateFile('state'), '')
   expect(take(root, 'second').folder).not.toBe(folder)
-  expect(() => new Workspaces(root).get('first')).toThrow(stateFile('state'))
+  expect(() => new FolderCopies(root).get('first')).toThrow(stateFile('state'))
 })
 
 test('the file of a record does not grow with the time that a command runs', () => {
@@ -32,7 +32,7 @@ test('the file of a record does not grow with the time that a command runs', () 
   copy.apply({ type: 'start', execution: 'first' })
   for (let atMs = 0; atMs <= 2000; atMs++) copy.apply({ type: 'synced', execution: 'first', atMs })
   expect(statSync(copy.stateFile('state')).size).toBeLessThan(LIMITS.copyStateFileBytesMax + 200)
-  expect(new Workspaces(root).get('first').state.syncedMs).toBe(2000)
+  expect(new FolderCopies(root).get('first').state.syncedMs).toBe(2000)
 })
 
 test('the markers of version 0.5 are read without a write, and go with the first one', () => {
@@ -40,11 +40,11 @@ test('the markers of version 0.5 are read without a write, and go with the first
   const markers = join(root, 'desk-thesis/.populi')
   write(markers, { name: 'thesis', execution: 'first\nsecond', filled: '' })
   const filledMs = statSync(join(markers, 'filled')).mtimeMs
-  const copy = new Workspaces(root).get('second')
+  const copy = new FolderCopies(root).get('second')
   expect(readdirSync(markers)).not.toContain('state')
   copy.apply({ type: 'end', execution: 'first', atMs: 1 })
   expect(readdirSync(markers)).toEqual(['state'])
-  expect(new Workspaces(root).get('second').state).toMatchObject({
+  expect(new FolderCopies(root).get('second').state).toMatchObject({
     phase: 'in_use',
     holders: ['second'],
     filledMs,
