@@ -9,12 +9,12 @@ import { type Clock, type Logger, type PeerId, toCodedError } from '../../../bas
 import type { Scheduler, StopTimer } from '../../../node/index.ts'
 import { type Attempt, type SubmitterEvent, type TaskRecord, uploadedFolderOf } from '../../../task/index.ts'
 import type { FilesClient } from '../process/index.ts'
-import { LIST_CHECKPOINTS, type TreeRequest } from './messages.ts'
+import type { TreeRequest } from './messages.ts'
+import { NamedCheckpointFetcher } from './released/named-checkpoint-fetcher.ts'
 import { resultsIdOf } from './results-id.ts'
 import { type FileTransferNetwork, releaseFiles, requestFileTree } from './tree-requests.ts'
 
 const POLL_EVERY_MS = 5000
-const ANSWER_TIMEOUT_MS = 15_000
 
 interface CheckpointFetcherInit extends FileTransferNetwork {
   readonly client: FilesClient
@@ -32,8 +32,7 @@ type Asked = Pick<Attempt, 'peer' | 'number' | 'leaseId' | 'serial'>
 
 export class CheckpointFetcher {
   private readonly init: CheckpointFetcherInit
-  /** The checkpoints already downloaded from version 0.2 workers: task id → checkpoint name → version stamp. */
-  private readonly kept = new Map<string, Map<string, string>>()
+  private readonly byName: NamedCheckpointFetcher
   /** The download in progress for each task id. A task has at most one. */
   private readonly busy = new Map<string, Promise<void>>()
   /** By waiting task: the attempt whose last checkpoints were requested. */
@@ -42,6 +41,7 @@ export class CheckpointFetcher {
 
   constructor(init: CheckpointFetcherInit) {
     this.init = init
+    this.byName = new NamedCheckpointFetcher(init)
     this.stopPolling = init.scheduler.every(POLL_EVERY_MS, () => this.poll())
   }
 
@@ -75,7 +75,7 @@ export class CheckpointFetcher {
         void this.catchUp(record)
       }
     }
-    for (const task of this.kept.keys()) if (!running.has(task)) this.kept.delete(task)
+    this.byName.forgetAllBut(running)
   }
 
   private async fetch(record: TaskRecord, attempt: Asked): Promise<void> {
@@ -98,7 +98,7 @@ export class CheckpointFetcher {
     const below = uploadedFolderOf(work)?.checkpoint ?? ''
     const execution = resultsIdOf(record, attempt)
     const newest = lacksLiveResults(peer)
-      ? await this.fetchByName(task, peer, execution)
+      ? await this.byName.fetch(task, peer, execution)
       : await this.sync(record, peer, { kind: 'complete', execution, below })
     if (!newest) return
     const checkpoint = { path: `${below}/${newest}`, atUnixMs: clock.wall(), attempt: number }
@@ -115,25 +115,5 @@ export class CheckpointFetcher {
     return await this.init.client
       .call('syncCheckpoints', { task, from, isFirst: folder?.checkpoint === undefined })
       .finally(() => releaseFiles(this.init, peer, tree))
-  }
-
-  private async fetchByName(task: string, peer: PeerId, execution: string): Promise<string | undefined> {
-    const { client, rpc } = this.init
-    let newest: string | undefined
-    const { settled } = await rpc.request(peer, LIST_CHECKPOINTS, { execution }, ANSWER_TIMEOUT_MS)
-    const kept = this.kept.get(task) ?? new Map<string, string>()
-    this.kept.set(task, kept)
-    for (const { name, stamp } of settled) {
-      const known = `${execution} ${stamp}`
-      if (kept.get(name) === known) continue
-      const tree = { kind: 'checkpoint', execution, name } as const
-      const { from } = await requestFileTree(this.init, peer, tree)
-      await client
-        .call('keepCheckpoint', { task, name, from })
-        .finally(() => releaseFiles(this.init, peer, tree))
-      kept.set(name, known)
-      newest = name
-    }
-    return newest
   }
 }

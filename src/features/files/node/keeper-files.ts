@@ -17,6 +17,8 @@ import { hashFolderPath } from '../../../node/index.ts'
 import { KEEPER_CONFLICT_LABEL } from '../core/index.ts'
 import type { FilesClient, FilesOpRequest, FilesOpResult } from '../process/index.ts'
 import type { FolderTask } from './earlier-task-warnings.ts'
+import type { TreeRequest } from './messages.ts'
+import { downloadGathered } from './released/gathered-results.ts'
 import {
   type FileTransferNetwork,
   type ReportProgress,
@@ -25,9 +27,6 @@ import {
   requestFileTree,
 } from './tree-requests.ts'
 import { qualifyFolderId } from './worker-files.ts'
-
-/** The most batches of results fetched in one download from a version 0.3 keeper. The rest wait for the next download. */
-const ROUNDS_MAX = 3
 
 interface Upload {
   readonly owner: PeerId
@@ -102,28 +101,29 @@ export class KeeperFiles {
     const { client } = this.init
     const workspace = hashFolderPath(folder)
     const request = { task, folder, node: keeper.name, label: KEEPER_CONFLICT_LABEL }
-    const gathered: Receipt[] = []
-    const roundsMax = isSnapshot ? LIMITS.loggedResultsMax : ROUNDS_MAX
-    const makers = new Set<string>()
-    let after: string | undefined
-    for (let round = 0; round < roundsMax; round++) {
-      const tree = { kind: isSnapshot ? 'pending' : 'gathered', workspace, after } as const
-      const { from } = await requestFileTree(this.init, keeper.peer, tree).catch((thrown: unknown) => {
+    const open = (tree: TreeRequest): ReturnType<typeof requestFileTree> =>
+      requestFileTree(this.init, keeper.peer, tree).catch((thrown: unknown) => {
         const isGone = toCodedError(thrown).code === 'files.forgotten'
         throw isGone ? new CodedError('files.copy_gone', { node: keeper.name, taskId: task }) : thrown
       })
-      const operation = isSnapshot ? 'bringPending' : 'bringGathered'
-      const came = await client.call(operation, { ...request, from }, { report })
-      await releaseFilesAndWait(this.init, keeper.peer, {
-        ...tree,
-        ...(came && 'hash' in came && { hash: came.hash }),
-      })
-      if (came === null || ('isEmpty' in came && came.isEmpty)) break
-      after = 'id' in came ? came.id : undefined
-      if ('task' in came) makers.add(came.task)
-      else gathered.push(came.home)
+    const release = (tree: TreeRequest): Promise<unknown> => releaseFilesAndWait(this.init, keeper.peer, tree)
+    const makers = new Set<string>()
+    if (!isSnapshot)
+      return {
+        makers,
+        gathered: await downloadGathered({ client, open, release, report }, workspace, request),
+      }
+    let after: string | undefined
+    for (let round = 0; round < LIMITS.loggedResultsMax; round++) {
+      const tree = { kind: 'pending', workspace, after } as const
+      const { from } = await open(tree)
+      const came = await client.call('bringPending', { ...request, from }, { report })
+      await release(tree)
+      if (came === null) break
+      after = came.id
+      makers.add(came.task)
     }
-    return { makers, gathered: combineReceipts(gathered) }
+    return { makers, gathered: combineReceipts([]) }
   }
 
   readReceipt(request: FilesOpRequest<'readReceipt'>): Promise<FilesOpResult<'readReceipt'>> {

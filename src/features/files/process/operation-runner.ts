@@ -14,9 +14,6 @@ import { WorkerCopies } from './copies/worker-copies.ts'
 import { DatasetCopies } from './datasets/dataset-copies.ts'
 import { buildDatasetTree, inspectDataset } from './datasets/source.ts'
 import { mapDiskError } from './disk.ts'
-import { downloadGatheredResults } from './migrations/gathered.ts'
-import { KeeperCopies } from './migrations/keeper-copies.ts'
-import { removeUnusedPacks } from './migrations/packs.ts'
 import {
   type CleanUpRequest,
   type CleanUpSummary,
@@ -34,7 +31,15 @@ import {
 import { Downloads } from './placing/downloads.ts'
 import { downloadLiveFiles } from './placing/live-files.ts'
 import { copyStoredInputs, copyStoredResults, restoreDisplaced } from './placing/stored-results.ts'
-import { Checkpoints, listSettledCheckpoints } from './store/checkpoints.ts'
+import {
+  downloadCheckpointByName,
+  listSettledCheckpoints,
+  setDamagedCheckpointsAside,
+} from './released/checkpoints.ts'
+import { downloadGatheredResults } from './released/gathered.ts'
+import { KeeperCopies } from './released/keeper-copies.ts'
+import { removeUnusedPacks } from './released/packs.ts'
+import { Checkpoints } from './store/checkpoints.ts'
 import { compareInputs } from './store/input-differences.ts'
 import { nextPendingResultTree, receiveSnapshot } from './store/keeper-store.ts'
 import { readReceipt } from './store/receipts.ts'
@@ -111,9 +116,6 @@ export class FilesOperationRunner {
           keepDiskReserve(this.folder)
           return filled
         }),
-    updateKeeperCopy: (request, running) => this.keeperCopies.update(request, running),
-    bringGathered: (request, running) => downloadGatheredResults(this.downloads, request, running),
-    recordDownloaded: (request) => this.keeperCopies.recordDownloaded(request),
     restore: (request, running) => this.workerCopies.restore(request, running),
     saveCheckpoints: (request) => this.workerCopies.saveCheckpoints(request),
     collect: (request) => {
@@ -152,11 +154,16 @@ export class FilesOperationRunner {
     relay: (request, running) => this.relays.relay(request, running),
     endRelay: ({ id }) => this.relays.end(id),
     syncCheckpoints: (request, running) => this.checkpoints.sync(request, running),
-    settled: ({ folder }) => listSettledCheckpoints(folder, Date.now()),
-    keepCheckpoint: (request, running) => this.checkpoints.keep(request, running),
     forget: (what) => this.forget(what),
     kept: (request) => this.list(request),
     cleanUp: (request) => this.cleanUp(request),
+    // These only serve released versions.
+    updateKeeperCopy: (request, running) => this.keeperCopies.update(request, running),
+    bringGathered: (request, running) => downloadGatheredResults(this.downloads, request, running),
+    recordDownloaded: (request) => this.keeperCopies.recordDownloaded(request),
+    settled: ({ folder }) => listSettledCheckpoints(folder, Date.now()),
+    keepCheckpoint: (request, running) =>
+      downloadCheckpointByName(this.checkpoints.folderOf(request.task), request, running),
   }
 
   /** @param folder the `files` subfolder of the node's data directory. */
@@ -242,7 +249,7 @@ export class FilesOperationRunner {
       'were damaged by a power cut, so the command gets them only if its last worker still has them'
     const unused = notice('files.checkpoints_unused', {
       cause,
-      paths: this.checkpoints.setDamagedAside(tree.task),
+      paths: setDamagedCheckpointsAside(this.checkpoints.folderOf(tree.task)),
     })
     const newer = notice('files.not_in_snapshot', { paths: folder.tree.about?.newer })
     return { notices: [...folder.update(tree.round), ...unused, ...newer] }

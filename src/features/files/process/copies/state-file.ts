@@ -8,7 +8,7 @@ import { LIMITS, tryOrUndefined, validateDecoded } from '../../../../base/index.
 import { makeFolderSync, replaceFileSync } from '../../../../os/index.ts'
 import { type CopyState, copyStateSchema } from '../../core/index.ts'
 import { readNonEmptyText, statIfExists } from '../disk.ts'
-import { readCopyMarkers, removeCopyMarkers } from '../migrations/copy-markers.ts'
+import { readCopyMarkers, removeCopyMarkers } from '../released/copy-markers.ts'
 
 /** @returns `undefined` if the copy has never had a record. @throws if it has one that cannot be read. */
 export function readCopyState(file: string): CopyState | undefined {

@@ -1,38 +1,23 @@
 /** Stores the checkpoints of running tasks on their submitter. Each file has one complete version, which is only ever replaced as a whole. */
 
-import { lstatSync, readdirSync, renameSync, rmdirSync, rmSync } from 'node:fs'
+import { readdirSync, rmdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
-import {
-  filesOpenForWriting,
-  makeFolderSync,
-  replaceFileSync,
-  syncPathSync,
-  type WriteModeByPath,
-} from '../../../../os/index.ts'
+import { CodedError } from '../../../../base/index.ts'
+import { makeFolderSync, replaceFileSync, type WriteModeByPath } from '../../../../os/index.ts'
 import {
   classifyCheckpointFiles,
   type Entry,
   filterEntries,
-  isAtOrBelow,
   isFile,
   linkStaysInside,
 } from '../../core/index.ts'
-import { endsInZeros } from '../damage.ts'
-import {
-  escapeIdAsFolderName,
-  listFolderIfExists,
-  readNonEmptyText,
-  removeTree,
-  statIfExists,
-  unlessMissing,
-} from '../disk.ts'
-import type { FilesOpRequest, FilesOpResult } from '../operations.ts'
+import { escapeIdAsFolderName, readNonEmptyText, removeTree, statIfExists } from '../disk.ts'
+import type { FilesOpRequest } from '../operations.ts'
+import { setDamagedCheckpointsAside } from '../released/checkpoints.ts'
 import { copyTree } from '../transfer/copy.ts'
 import { buildTreeFromPath } from '../transfer/path-tree.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
 import type { FilesOperationContext, SourceTreeInfo } from '../transfer/transfer.ts'
-import { TransferredTreeRecord } from '../transfer/tree-record.ts'
 import { walk } from '../walk.ts'
 
 interface Made {
@@ -97,7 +82,7 @@ export class Checkpoints {
   ): Promise<string | null> {
     const folder = this.folderOf(task)
     makeFolderSync(folder)
-    this.setDamagedAside(task)
+    setDamagedCheckpointsAside(folder)
     const to = join(folder, 'complete')
     const { changed, told } = await copyTree({ from, to, records: folder }, running)
     this.followDeletions(task, told)
@@ -127,24 +112,6 @@ export class Checkpoints {
     if ((readNonEmptyText(file) ?? '') !== text) replaceFileSync(file, text)
   }
 
-  /** Downloads one checkpoint from a version 0.2 worker, which serves each entry of the checkpoint folder separately. */
-  async keep(
-    { task, name, from }: FilesOpRequest<'keepCheckpoint'>,
-    running: FilesOperationContext,
-  ): Promise<null> {
-    const [complete, coming, old] = ['complete', 'coming', 'old'].map((state) =>
-      join(this.folderOf(task), state),
-    )
-    for (const folder of [complete, coming, old]) makeFolderSync(`${folder}`)
-    this.setDamagedAside(task)
-    await copyTree({ from, to: `${coming}/${name}` }, running)
-    if (statIfExists(`${complete}/${name}`)) renameSync(`${complete}/${name}`, `${old}/${name}`)
-    renameSync(`${coming}/${name}`, `${complete}/${name}`)
-    syncPathSync(`${complete}`)
-    rmSync(`${old}/${name}`, { recursive: true, force: true })
-    return null
-  }
-
   /** The checkpoints to serve to the next attempt. @throws CodedError `files.forgotten` when there are none. */
   tree(task: string): ServedTree {
     return buildTreeFromPath(
@@ -155,35 +122,11 @@ export class Checkpoints {
 
   /** Returns the folder with a task's complete checkpoints. @throws CodedError `files.forgotten` if it is missing or empty. */
   completeOf(task: string): string {
-    this.setDamagedAside(task)
+    setDamagedCheckpointsAside(this.folderOf(task))
     const folder = join(this.folderOf(task), 'complete')
     if (!statIfExists(folder) || readdirSync(folder).length === 0)
       throw new CodedError('files.forgotten', { id: task })
     return folder
-  }
-
-  /**
-   * Checks once what a version before 0.5 has stored without syncing it. The worker then sends the damaged checkpoints again, if it can.
-   * @returns those that it has not sent yet.
-   */
-  setDamagedAside(task: string): string[] {
-    const at = (...names: string[]): string => join(this.folderOf(task), ...names)
-    if (statIfExists(at()) && !statIfExists(at('checked'))) {
-      const files = statIfExists(at('complete')) ? walk(at('complete')).filter(isFile) : []
-      const record = TransferredTreeRecord.read(at('placed'))
-      const damaged = files.filter(
-        ({ path, size }) =>
-          size < (record?.find(path)?.source.size ?? 1) || endsInZeros(at('complete', path)),
-      )
-      // The files of a subfolder form one checkpoint.
-      for (const name of new Set(damaged.map(({ path }) => path.replace(/\/.*/s, '')))) {
-        makeFolderSync(at('damaged'))
-        renameSync(at('complete', name), at('damaged', name))
-        syncPathSync(at('complete'))
-      }
-      replaceFileSync(at('checked'), '')
-    }
-    return listFolderIfExists(at('damaged')).filter((name) => !statIfExists(at('complete', name)))
   }
 
   forget(task: string): void {
@@ -191,29 +134,7 @@ export class Checkpoints {
     removeTree(this.folderOf(task))
   }
 
-  private folderOf(task: string): string {
+  folderOf(task: string): string {
     return join(this.root, escapeIdAsFolderName(task))
   }
-}
-
-/** Lists each direct entry of `folder` that is idle and not open for writing. Its `stamp` changes with its content. */
-export function listSettledCheckpoints(folder: string, nowMs: number): FilesOpResult<'settled'> {
-  // The program may not have created the folder yet.
-  const names = unlessMissing(() => readdirSync(folder)) ?? []
-  const found = names.slice(0, LIMITS.checkpointsMax).flatMap((name) => {
-    const stamp = readSettledStamp(join(folder, name), nowMs)
-    return stamp === undefined ? [] : { name, stamp }
-  })
-  if (found.length === 0) return []
-  const written = [...filesOpenForWriting(folder).keys()]
-  return found.filter(({ name }) => !written.some((file) => isAtOrBelow(file, join(folder, name))))
-}
-
-/** @returns nothing for a path that has changed just now, or was renamed or deleted during the scan. */
-function readSettledStamp(path: string, nowMs: number): string | undefined {
-  const inside = () => (lstatSync(path).isDirectory() ? walk(path).map((one) => join(path, one.path)) : [])
-  const all = tryOrUndefined(() => [path, ...inside()].map((one) => lstatSync(one)))
-  const newestMs = all?.reduce((ms, { mtimeMs, ctimeMs }) => Math.max(ms, mtimeMs, ctimeMs), 0) ?? nowMs
-  const bytes = all?.reduce((sum, stats) => sum + (stats.isFile() ? stats.size : 0), 0)
-  return nowMs - newestMs >= LIMITS.checkpointSettledMs ? `${all?.length} ${bytes} ${newestMs}` : undefined
 }

@@ -2,7 +2,7 @@ import { existsSync, rmSync, type Stats } from 'node:fs'
 import { join } from 'node:path'
 import { type FileEntry, type FileStamps, haveSameStamps, NO_STAMPS } from '../../core/index.ts'
 import { statIfExists } from '../disk.ts'
-import { readLegacyResultIndex } from '../migrations/placed-record.ts'
+import { readLegacyResultIndex } from '../released/placed-record.ts'
 import { hashedName } from '../transfer/blocks.ts'
 import type { Database } from './database.ts'
 

@@ -25,7 +25,7 @@ import {
 import { WriteBarrier } from '../barrier.ts'
 import { endsInZeros } from '../damage.ts'
 import { escapeIdAsFolderName, listFolderIfExists, readDiskSpace, statIfExists } from '../disk.ts'
-import { unpackSnapshot } from '../migrations/packs.ts'
+import { unpackSnapshot } from '../released/packs.ts'
 import { hashedName } from '../transfer/blocks.ts'
 import { type StoredFileTree, TreeManifestStore } from '../tree-manifests.ts'
 import { fileEntry, sizeOf } from '../walk.ts'
