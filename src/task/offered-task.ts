@@ -151,7 +151,7 @@ export class OfferedTask {
   private onEntered(): void {
     if (this.current.state !== 'running' || this.current.wasEntered) return
     this.current = { ...this.current, wasEntered: true }
-    this.effects.push({ type: 'journal' })
+    this.effects.push({ type: 'journal-later' })
   }
 
   /** Repeats the last report. A submitter that was restarted or gave the attempt up answers `started` with a cancel. */
