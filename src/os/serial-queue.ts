@@ -1,11 +1,13 @@
+const ignore = (): void => undefined
+
 /** Runs asynchronous work one piece at a time, in the order of the calls. A failure reaches only the caller of that piece. */
 export class SerialQueue {
   /** Resolves when all work that is queued now has ended. Never rejects. */
-  settled: Promise<unknown> = Promise.resolve()
+  settled: Promise<void> = Promise.resolve()
 
   run<Result>(work: () => Result | Promise<Result>): Promise<Result> {
     const done = this.settled.then(work)
-    this.settled = done.catch(() => undefined)
+    this.settled = done.then(ignore, ignore)
     return done
   }
 }

@@ -5,7 +5,7 @@
 import { type FileHandle, mkdir, open, readdir, stat, unlink } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { CodedError, LIMITS } from '../base/index.ts'
-import { syncPath } from '../os/index.ts'
+import { SerialQueue, syncPath } from '../os/index.ts'
 import { hasErrorCode, readErrorMessage, writeFailedError } from './file-errors.ts'
 
 export interface OutputFile {
@@ -52,7 +52,7 @@ export class OutputFolder implements OutputFiles {
   /** New files whose directory entries have not been synced yet, and could be lost in a crash. */
   private readonly unnamed = new Set<string>()
   private made: Promise<void> | undefined
-  private syncing: Promise<void> = Promise.resolve()
+  private readonly nameSyncs = new SerialQueue()
   private nextSync: Promise<void> | undefined
 
   constructor(path: string) {
@@ -189,13 +189,10 @@ export class OutputFolder implements OutputFiles {
 
   /** Fsyncs the folder. Callers that arrive during an fsync share the following fsync. */
   private syncNames(): Promise<void> {
-    this.nextSync ??= this.syncing
-      .catch(() => undefined)
-      .then(() => {
-        this.nextSync = undefined
-        this.syncing = syncPath(this.path)
-        return this.syncing
-      })
+    this.nextSync ??= this.nameSyncs.run(() => {
+      this.nextSync = undefined
+      return syncPath(this.path)
+    })
     return this.nextSync
   }
 

@@ -1,4 +1,5 @@
 import { LIMITS, toCodedError } from '../../base/index.ts'
+import { SerialQueue } from '../../os/index.ts'
 import type { OutputReader } from '../execution.ts'
 
 /**
@@ -8,7 +9,7 @@ import type { OutputReader } from '../execution.ts'
 export class FunctionLogQueue {
   private readonly reader: OutputReader
   private readonly onFailed: (reason: string) => void
-  private chain: Promise<void> = Promise.resolve()
+  private readonly deliveries = new SerialQueue()
   private pendingBytes = 0
   private leftOut = 0
   private hasFailed = false
@@ -27,16 +28,16 @@ export class FunctionLogQueue {
     const gap = this.leftOut === 0 ? '' : `(${this.leftOut} lines were left out: the reader was too slow)\n`
     this.leftOut = 0
     this.pendingBytes += size
-    this.chain = this.chain.then(() => this.deliver(Buffer.from(`${gap}${line}\n`), size))
+    void this.deliveries.run(() => this.deliver(Buffer.from(`${gap}${line}\n`), size))
   }
 
   /** Resolves when all queued lines have been delivered to the reader. */
   async drained(): Promise<void> {
     if (this.leftOut > 0) {
-      await this.chain
+      await this.deliveries.settled
       this.add('(end of the log)')
     }
-    await this.chain
+    await this.deliveries.settled
   }
 
   private async deliver(bytes: Uint8Array, size: number): Promise<void> {

@@ -3,10 +3,12 @@
  * was offline must find its peers again, and libp2p's peer store forgets addresses after hours. It also keeps hints for finding a peer
  * whose addresses changed while it was disconnected.
  */
+
 import { z } from 'zod'
 import { decode, encode, LIMITS, type Logger, type PeerId } from '../../base/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
 import { parseTcpEndpoint } from '../../net/index.ts'
+import { SerialQueue } from '../../os/index.ts'
 import type { MetaStore } from '../../store/index.ts'
 import type { MemberRegistry } from './member-registry.ts'
 
@@ -37,7 +39,7 @@ export class AddressTable {
   private readonly known: Map<PeerId, readonly string[]>
   private readonly hints: Map<PeerId, AddressHints>
   private readonly listeners: (() => void)[] = []
-  private saving: Promise<void> = Promise.resolve()
+  private readonly writes = new SerialQueue()
 
   constructor(init: { meta: MetaStore; roster: MemberRegistry; logger: Logger }) {
     this.meta = init.meta
@@ -86,8 +88,8 @@ export class AddressTable {
     this.known.set(peer, addresses)
     this.hints.set(peer, hints)
     this.changed()
-    this.saving = this.saving
-      .then(async () => {
+    void this.writes
+      .run(async () => {
         const saved = this.meta.put(HINTS_KEY, encode(Object.fromEntries(this.hints)))
         await Promise.all([saved, saveAddresses(this.meta, this.known)])
       })
@@ -96,7 +98,7 @@ export class AddressTable {
 
   /** Resolves when all pending writes of the address table have finished. */
   saved(): Promise<void> {
-    return this.saving
+    return this.writes.settled
   }
 
   /** Loads a saved table. An unreadable table counts as empty, so peers are then dialled at their roster addresses. */

@@ -25,6 +25,7 @@ import {
 } from '../../base/index.ts'
 import { findClosestWord, findMatchingName } from '../../base/values/index.ts'
 import type { Expulsion } from '../../membership/index.ts'
+import { SerialQueue } from '../../os/index.ts'
 
 /** The facts that a credential states about its holder. */
 export interface CredentialFacts {
@@ -66,7 +67,7 @@ export class MemberRegistry {
   /** Machines whose time-limited membership has expired. */
   private ended: ReadonlySet<PeerId> = new Set()
   private hasRootKey = true
-  private saving: Promise<void> = Promise.resolve()
+  private readonly writes = new SerialQueue()
 
   constructor(init: MemberRegistryInit) {
     this.init = init
@@ -249,7 +250,7 @@ export class MemberRegistry {
 
   /** Resolves when everything added so far is on disk. */
   saved(): Promise<void> {
-    return this.saving
+    return this.writes.settled
   }
 
   private tellAdded(added: readonly RosterEntry[]): void {
@@ -309,8 +310,8 @@ export class MemberRegistry {
   }
 
   private save(): void {
-    this.saving = this.saving
-      .then(() => this.init.save(this.everyone().map((entry) => this.kept(entry))))
+    void this.writes
+      .run(() => this.init.save(this.everyone().map((entry) => this.kept(entry))))
       .catch((error: unknown) => this.init.logger.error({ err: error }, 'the roster could not be saved'))
   }
 

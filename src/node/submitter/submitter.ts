@@ -14,6 +14,7 @@ import {
   type TaskId,
   toCodedError,
 } from '../../base/index.ts'
+import { SerialQueue } from '../../os/index.ts'
 import {
   buildTaskRowDeletions,
   copyAttemptIdFields,
@@ -88,7 +89,7 @@ export class Submitter {
   private readonly arrays = new Map<TaskId, TaskArrayDriver>()
   readonly pools: TaskPools
   readonly memberOutput: ArrayMemberOutput
-  private keepingOutput: Promise<void> = Promise.resolve()
+  private readonly outputMoves = new SerialQueue()
   /** The total size of the commands of all retained tasks, finished or not. */
   private commandBytes = 0
   /** Counts late results that were refused for tasks no longer in the journal, so that `refusedResults` never decreases. */
@@ -500,10 +501,14 @@ export class Submitter {
     const kept = oldest.filter(({ task: { record } }) => isOfArray(record) && hasMemberOutput(record))
     this.drop(oldest.filter((one) => !kept.includes(one)))
     if (kept.length === 0) return
-    this.keepingOutput = this.keepingOutput
-      .then(() => this.memberOutput.keep(kept))
-      .catch((err: unknown) => this.init.logger.warn({ err }, 'the output of old members could not be kept'))
-      .then(() => (this.stage === 'stopped' ? undefined : this.drop(kept)))
+    void this.outputMoves.run(async () => {
+      await this.memberOutput
+        .keep(kept)
+        .catch((err: unknown) =>
+          this.init.logger.warn({ err }, 'the output of old members could not be kept'),
+        )
+      if (this.stage !== 'stopped') this.drop(kept)
+    })
   }
 
   private drop(submissions: readonly Submission[]): void {

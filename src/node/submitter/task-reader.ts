@@ -1,5 +1,7 @@
 /** The client that watches one task. A slow reader applies backpressure to the task's output. */
+
 import type { Logger } from '../../base/index.ts'
+import { SerialQueue } from '../../os/index.ts'
 import type { RunEvent } from '../control/views/task-view.ts'
 
 /** Receives the events of a task. The next event waits until the returned promise has settled. */
@@ -8,7 +10,7 @@ export type RunEventListener = (event: RunEvent) => Promise<void>
 export class TaskReader {
   private read: RunEventListener | undefined
   private readonly logger: Logger
-  private reports: Promise<void> = Promise.resolve()
+  private readonly reports = new SerialQueue()
   /** Resolves the pending delivery of the current event, so that `leave` can unblock the task. */
   private endReport: (() => void) | undefined
 
@@ -23,7 +25,7 @@ export class TaskReader {
 
   /** Resolves when the reader has taken all events, or has left. */
   get settled(): Promise<void> {
-    return this.reports
+    return this.reports.settled
   }
 
   leave(): void {
@@ -33,8 +35,7 @@ export class TaskReader {
 
   /** Queues an event for the client and resolves once it is delivered, in order. Does not wait for a client that has disconnected. */
   say(event: RunEvent): Promise<void> {
-    if (this.read !== undefined) this.reports = this.reports.then(() => this.report(event))
-    return this.reports
+    return this.read === undefined ? this.settled : this.reports.run(() => this.report(event))
   }
 
   private report(event: RunEvent): Promise<void> {

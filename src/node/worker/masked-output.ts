@@ -1,6 +1,7 @@
 /** The output of an attempt with secrets. Their values are masked before the output reaches a disk or another machine. */
 
 import { LIMITS } from '../../base/index.ts'
+import { SerialQueue } from '../../os/index.ts'
 import type { Command, Outcome, OutputPiece } from '../../task/index.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import type { RestartSafeOutput } from './replayed-output.ts'
@@ -22,7 +23,7 @@ export class MaskedOutput {
   private readonly command: MaskedCommand
   private readonly timers = new Map<Stream, StopTimer>()
   /** Serialises writes, so that bytes released by the timer stay in order. */
-  private last: Promise<void> = Promise.resolve()
+  private readonly chunks = new SerialQueue()
   private isLineOpen = false
 
   /** @param inherited those of `patterns` that belong to the task around an `exec`. */
@@ -120,10 +121,8 @@ export class MaskedOutput {
   }
 
   private pass(stream: Stream, chunk: Uint8Array): Promise<void> {
-    if (chunk.length === 0) return this.last
+    if (chunk.length === 0) return this.chunks.settled
     this.isLineOpen = chunk.at(-1) !== LINE_FEED
-    const passed = this.last.then(() => this.output.take(stream, chunk))
-    this.last = passed.catch(() => undefined)
-    return passed
+    return this.chunks.run(() => this.output.take(stream, chunk))
   }
 }

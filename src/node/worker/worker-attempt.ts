@@ -15,6 +15,7 @@ import {
   unreachable,
 } from '../../base/index.ts'
 import type { SurvivingCommandState, WindowSize } from '../../exec/index.ts'
+import { SerialQueue } from '../../os/index.ts'
 import {
   type AttemptIdFields,
   attemptKey,
@@ -78,7 +79,7 @@ export class WorkerAttempt {
   private readonly spool: OutputSpool | undefined
   private readonly masked: MaskedOutput | undefined
   private readonly execution: AttemptExecution
-  private chain: Promise<void> = Promise.resolve()
+  private readonly events = new SerialQueue()
   private readonly replayed: RestartSafeOutput
   /** The command's start and end times from before a node restart. Empty unless the attempt was resumed. */
   private earlier: { readonly startedAt?: BootMs; readonly endedAt?: BootMs | undefined } = {}
@@ -133,10 +134,9 @@ export class WorkerAttempt {
 
   /** Handles the event after the earlier ones; resolves when its effects are carried out. */
   handle(event: WorkerEvent): Promise<void> {
-    this.chain = this.chain
-      .then(() => this.process(event))
+    return this.events
+      .run(() => this.process(event))
       .catch((thrown: unknown) => this.context.fatal(toCodedError(thrown)))
-    return this.chain
   }
 
   /** @param isTerminated whether all processes started before the restart have provably terminated. */
@@ -161,13 +161,12 @@ export class WorkerAttempt {
   async resume(survivor: SurvivingCommandState, state: ReattachState): Promise<void> {
     this.earlier = { startedAt: state.startedAt, endedAt: survivor.endedAt }
     // Resume inside the event queue, so that a stop event is not handled before the execution exists.
-    this.chain = this.chain.then(async () => {
+    await this.events.run(async () => {
       await this.replayed.resume(survivor.output)
       this.input?.resume(survivor.input)
       this.leases?.resume(survivor.deadline, this.ttlMs)
       this.execution.resume(this.task.record, survivor, state)
     })
-    await this.chain
   }
 
   /** Leaves the command to the next node, and from now on handles only stops. @returns false if the command would not survive. */
@@ -180,7 +179,7 @@ export class WorkerAttempt {
   async suspendOrShutDown(): Promise<void> {
     if (this.suspend()) return
     // A bound attempt that waits for the journal starts its command before it handles a stop.
-    await this.chain
+    await this.events.settled
     if (!this.suspend()) await this.shutDown()
   }
 
@@ -265,7 +264,7 @@ export class WorkerAttempt {
   async shutDown(cause: StopCause = 'node-stopping'): Promise<void> {
     await this.stop(cause)
     await this.execution.over
-    await this.chain
+    await this.events.settled
   }
 
   /** Renews the leases, and ends an execution that may not continue. */

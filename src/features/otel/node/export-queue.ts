@@ -1,6 +1,6 @@
 /** Sends spans or log records in batches, one request at a time. Callers never wait, and an empty queue has no timer. */
 
-import { LIMITS } from '../../../base/index.ts'
+import { backoffMs, LIMITS } from '../../../base/index.ts'
 import type { Scheduler, StopTimer } from '../../../node/index.ts'
 import type { OtlpPostResult } from './otlp-post.ts'
 
@@ -73,9 +73,9 @@ export class ExportQueue {
     else if (posted.rejected > 0) this.reportProblem('it rejected a part of them')
     else if (this.waiting.length < 2 * LIMITS.otlpBatchMax) this.problem = undefined
     if (posted.type === 'later' && this.failures < LIMITS.otlpRetriesMax) {
-      const pauseMs = Math.max(posted.afterMs, BATCH_DELAY_MS * 2 ** this.failures)
       this.failures += 1
-      return Math.min(pauseMs, LIMITS.otlpWaitMsMax)
+      const pauseMs = backoffMs(this.failures, BATCH_DELAY_MS, LIMITS.otlpWaitMsMax)
+      return Math.max(pauseMs, Math.min(posted.afterMs, LIMITS.otlpWaitMsMax))
     }
     const dropped = posted.type === 'taken' ? Math.min(posted.rejected, batch.length) : batch.length
     this.counts.dropped += dropped

@@ -12,6 +12,7 @@ import {
 import { formatDuration } from '../../../base/values/index.ts'
 import type { CoreClient } from '../../../node/control/index.ts'
 import type { AuditRecorder } from '../../../node/index.ts'
+import { SerialQueue } from '../../../os/index.ts'
 import type { EventDedupeClaim } from './claims.ts'
 import { buildEventEnv, type NotificationMessage } from './deliver.ts'
 import type { Notification } from './outbox.ts'
@@ -43,8 +44,8 @@ export class RuleActionRunner {
   readonly tally = new OutcomeTally([...RULE_OUTCOMES, 'failed'])
   private readonly init: RuleActionRunnerInit
   /** Actions run one at a time, in the order of the rules' priorities. */
-  private acting: Promise<void> = Promise.resolve()
-  private speaking: Promise<void> = Promise.resolve()
+  private readonly acts = new SerialQueue()
+  private readonly speech = new SerialQueue()
   private unspoken = 0
 
   constructor(init: RuleActionRunnerInit) {
@@ -84,9 +85,11 @@ export class RuleActionRunner {
     )
     if (rule.speak !== undefined) this.speak(rule.speak, message, posted)
     for (const act of rule.acts)
-      this.acting = this.acting
-        .then(() => this.init.wins({ ...claim, key: hashValues(claim.key, act) }))
-        .then((wins) => (wins ? this.act(act, verdict, message) : undefined))
+      void this.acts
+        .run(async () => {
+          if (await this.init.wins({ ...claim, key: hashValues(claim.key, act) }))
+            await this.act(act, verdict, message)
+        })
         .catch((thrown: unknown) => void this.failure(rule.name, thrown))
   }
 
@@ -123,8 +126,11 @@ export class RuleActionRunner {
     const max = LIMITS.noticesWaitingMax
     if (this.unspoken >= max) return failed(limitExceeded('the number of texts to speak', max + 1, max))
     this.unspoken += 1
-    this.speaking = Promise.all([this.speaking, posted])
-      .then(() => deliver({ name: 'speak', type: 'command', command }, message))
+    void this.speech
+      .run(async () => {
+        await posted
+        await deliver({ name: 'speak', type: 'command', command }, message)
+      })
       .then(() => audit.record(change), failed)
       .finally(() => {
         this.unspoken -= 1

@@ -3,6 +3,7 @@
 import { z } from 'zod'
 import { type Logger, toCodedError } from '../../../base/index.ts'
 import { fromJson, type Scheduler, type StopTimer, toJson } from '../../../node/index.ts'
+import { SerialQueue } from '../../../os/index.ts'
 import type { MetaStore } from '../../../store/index.ts'
 import { grantedEventClaimsSchema } from './claims.ts'
 import { notificationSchema } from './outbox.ts'
@@ -28,7 +29,7 @@ interface SavedStateInit {
 
 export class RuleStateStore {
   private readonly init: SavedStateInit
-  private written: Promise<void> = Promise.resolve()
+  private readonly writes = new SerialQueue()
   private isQueued = false
   private isClosed = false
   private stopTimer: StopTimer | undefined
@@ -49,18 +50,17 @@ export class RuleStateStore {
 
   /** Resolves when the state is on disk. Never rejects, because messages can be sent even if the write fails. */
   save(): Promise<void> {
-    if (this.isQueued || this.isClosed) return this.written
+    if (this.isQueued || this.isClosed) return this.writes.settled
     const { meta, current, logger } = this.init
     this.stopTimer?.()
     this.stopTimer = undefined
     this.isQueued = true
-    this.written = this.written
-      .then(() => {
+    return this.writes
+      .run(() => {
         this.isQueued = false
         return meta.put(KEY, new TextEncoder().encode(toJson(current())))
       })
       .catch((thrown: unknown) => logger.warn({ err: toCodedError(thrown) }, 'messages are not kept on disk'))
-    return this.written
   }
 
   saveLater(): void {
@@ -70,6 +70,6 @@ export class RuleStateStore {
   close(): Promise<void> {
     if (this.stopTimer !== undefined) void this.save()
     this.isClosed = true
-    return this.written
+    return this.writes.settled
   }
 }

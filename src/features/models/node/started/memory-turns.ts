@@ -2,6 +2,7 @@
 
 import { once } from 'node:events'
 import { sleep } from '../../../../node/index.ts'
+import { SerialQueue } from '../../../../os/index.ts'
 import { chooseServerToStop } from '../../../../placement/index.ts'
 import type { StartContext } from './context.ts'
 import type { ServerRun } from './run.ts'
@@ -23,7 +24,7 @@ export class ServerMemoryQueue {
   budgetMib: number | undefined
   private readonly memory: StartContext['memory']
   private readonly holders = new Set<Holder>()
-  private line: Promise<unknown> = Promise.resolve()
+  private readonly turns = new SerialQueue()
 
   constructor(memory: StartContext['memory']) {
     this.memory = memory
@@ -35,7 +36,7 @@ export class ServerMemoryQueue {
     const ending = run.signal.aborted ? Promise.resolve() : once(run.signal, 'abort')
     const { scheduler } = run.context
     run.enter('waiting', 'for its turn in the memory')
-    this.line = this.line.then(async () => {
+    const turn = this.turns.run(async () => {
       while (!run.signal.aborted) {
         const other = this.nextToStop(holder.mib)
         if (other === undefined) break
@@ -49,7 +50,7 @@ export class ServerMemoryQueue {
       this.holders.add(holder)
       void run.ended.promise.then(() => this.holders.delete(holder))
     })
-    await Promise.race([this.line, ending])
+    await Promise.race([turn, ending])
   }
 
   private nextToStop(mib: number): ServerRun | undefined {
