@@ -32,6 +32,8 @@ interface RecapQuery {
   readonly readsOutput: boolean
   readonly sinceUnixMs: number
   readonly nowUnixMs: number
+  /** Is asked once about each end and restart, and leaves out those that the reader knows. */
+  readonly isNew?: (event: string) => boolean
 }
 
 /** Each group has a search of its own, so that many successes or a long queue cannot hide a failure. */
@@ -41,7 +43,7 @@ export async function collectRecap(
   control: TaskSearchClient,
   query: RecapQuery,
 ): Promise<readonly RecapEntry[]> {
-  const { mesh, nowUnixMs, sinceUnixMs } = query
+  const { mesh, nowUnixMs, sinceUnixMs, isNew = () => true } = query
   const [local, allRetries, ...pages] = await Promise.all([
     control.tasks(),
     listRetries(control, sinceUnixMs, mesh),
@@ -59,9 +61,14 @@ export async function collectRecap(
   const endOf = ({ endedUnixMs = unixMs(nowUnixMs) }: TaskView): number => endedUnixMs
   // A `populi run` has printed its end in a terminal, so the tasks that nobody has seen come first.
   const tasks = found.filter(isUnwatched).toSorted((a, b) => +a.attached - +b.attached || endOf(b) - endOf(a))
+  const ended = tasks.filter(
+    (task) =>
+      (hasFailure(task) || task.state === 'completed') &&
+      isNew(`${task.taskId} ${task.state} ${task.array?.failed ?? ''}`),
+  )
   const retries = allRetries.filter(hasTakenEffect)
   const unrepaired = await Promise.all(
-    tasks
+    ended
       .filter((task) => hasFailure(task) && !retries.some(({ retryOf }) => retryOf === task.taskId))
       .map((task) => withSweep(control, task, retries)),
   )
@@ -72,8 +79,11 @@ export async function collectRecap(
   // A schedule that fails every minute takes one entry.
   const failed = [...Map.groupBy(distinct, ({ schedule, taskId }) => schedule ?? taskId).values()]
   const restarted = tasks.filter(
-    ({ restarts, state }) =>
-      restarts !== undefined && restarts.atUnixMs >= sinceUnixMs && state !== 'cancelled',
+    ({ taskId, restarts, state }) =>
+      restarts !== undefined &&
+      restarts.atUnixMs >= sinceUnixMs &&
+      state !== 'cancelled' &&
+      isNew(`${taskId} restarted ${restarts.count}`),
   )
   const list = mesh ? 'tasks --mesh' : 'tasks'
   const max = LIMITS.recapTasksMax
@@ -98,7 +108,7 @@ export async function collectRecap(
     ...summarize('restarted', restarted.slice(max), ' more', []),
     // Only the local view says whether results have come from the keeper to this machine.
     ...describeWaitingResults(keepLastViews([...found, ...local]), query),
-    ...describeCompleted(tasks.filter(({ state }) => state === 'completed')),
+    ...describeCompleted(ended.filter(({ state }) => state === 'completed')),
     ...gaps.map((text): RecapEntry => ({ kind: 'missing', text, commands: [] })),
   ]
 }
@@ -140,8 +150,12 @@ function isUnwatched(task: TaskView): boolean {
   return traitsOfView(task).isInRecap && !(attached && isShort)
 }
 
-const listNames = (tasks: readonly TaskView[]): string =>
-  formatTruncatedList([...new Set(tasks.map(nameOfTask))])
+/** Several tasks can have one name, so the list does not count the rest. */
+function listNames(tasks: readonly TaskView[]): string {
+  const names = [...new Set(tasks.map(nameOfTask))]
+  const list = formatTruncatedList(names)
+  return names.length === tasks.length ? list : list.replace(/ and \d+ more$/, ' and others')
+}
 
 function summarize(
   kind: RecapEntry['kind'],
@@ -185,7 +199,6 @@ async function describeFailure(
   return {
     kind: 'failed',
     taskId,
-    name: nameOfTask(task),
     ...(task.schedule && { schedule: task.schedule }),
     text: `${nameOfTask(task)}${node ? ` on ${node}` : ''}, ${when}: ${how}${often}`,
     errorLine: cause?.trim(),
@@ -206,18 +219,19 @@ const describeFailedMembers = (
     ? `stopped with ${completed} of ${size} members completed, after failures`
     : `${failed} of ${size} members`
 
+const RESTART_CAUSES: Readonly<Record<string, string>> = {
+  restart_pause: 'its command had ended',
+  worker_lost: 'its worker was stopped or lost',
+}
+
 function describeRestart(task: TaskView, nowUnixMs: number): RecapEntry {
   const { taskId, state, restarts } = task
   const { count = 1, atUnixMs = nowUnixMs, reason } = restarts ?? {}
   const when = `${count === 1 ? '' : `${count} times, last `}${ago(nowUnixMs - atUnixMs)}`
-  const why =
-    reason === undefined
-      ? ''
-      : `: ${reason === 'restart_pause' ? 'its command had ended' : formatReasonSentence(reason)}`
+  const why = reason === undefined ? '' : `: ${RESTART_CAUSES[reason] ?? formatReasonSentence(reason)}`
   return {
     kind: 'restarted',
     taskId,
-    name: nameOfTask(task),
     text: `${nameOfTask(task)} (${state}), ${when}${why}`,
     commands: [`task ${taskId}`],
   }

@@ -160,8 +160,6 @@ export interface RecapEntry {
   readonly text: string
   /** Set if the entry is about one task. */
   readonly taskId?: string | undefined
-  /** Set if the entry describes the failure or restart of one task. */
-  readonly name?: string | undefined
   readonly schedule?: string | undefined
   readonly errorLine?: string | undefined
   /** What to type next, without the leading `populi`. */

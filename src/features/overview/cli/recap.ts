@@ -27,6 +27,12 @@ export async function renderRecap(
 ): Promise<string> {
   const nowUnixMs = cli.io.now()
   const sinceUnixMs = nowUnixMs - (sinceMs ?? DAY_MS)
+  // Without this file, the recap is merely longer.
+  const path = join(cli.dataDir, 'recap-shown')
+  const shown = new Set(
+    sinceMs === undefined ? tryOrUndefined(() => readFileSync(path, 'utf8').split('\n')) : [],
+  )
+  const events: string[] = []
   // The state of the node must be shown even if its tasks cannot be listed.
   const entries = await collectRecap(connect(cli), {
     self,
@@ -34,29 +40,20 @@ export async function renderRecap(
     readsOutput: true,
     sinceUnixMs,
     nowUnixMs,
+    isNew: (event) => {
+      events.push(event)
+      return !shown.has(event)
+    },
   }).catch((thrown: unknown): RecapEntry[] => [
     { kind: 'missing', text: `all tasks: ${toCodedError(thrown).message}`, commands: [] },
   ])
+  if (sinceMs === undefined && events.some((one) => !shown.has(one)))
+    tryOrUndefined(() => writeFileSync(path, events.join('\n'), { mode: 0o600 }))
   if (entries.length === 0) return ''
-  const title = cli.display.paint('bold', `Tasks since ${formatLocalTime(sinceUnixMs)}`)
-  const shown = sinceMs === undefined ? foldShownEntries(cli, entries) : entries
-  return `${title}\n${shown.map((entry) => renderEntry(cli, entry)).join('')}\n`
-}
-
-/** Describes each failure once, and then only names it. Without its file, the recap is merely longer. */
-function foldShownEntries({ dataDir }: Cli, entries: readonly RecapEntry[]): readonly RecapEntry[] {
-  const path = join(dataDir, 'recap-shown')
-  const keyOf = ({ kind, taskId }: RecapEntry): string => `${kind} ${taskId}`
-  const before = tryOrUndefined(() => readFileSync(path, 'utf8').split('\n')) ?? []
-  const described = entries.filter(({ name }) => name !== undefined)
-  tryOrUndefined(() => writeFileSync(path, described.map(keyOf).join('\n'), { mode: 0o600 }))
-  const known = described.filter((entry) => before.includes(keyOf(entry)))
-  const folded = [...Map.groupBy(known, ({ kind }) => kind)].map(([kind, all]) => ({
-    kind,
-    text: `${formatTruncatedList(all.map(({ name = '' }) => name))}, as shown before (--since 24h repeats it)`,
-    commands: [],
-  }))
-  return [...entries.filter((entry) => !known.includes(entry)), ...folded]
+  const title = events.every((one) => !shown.has(one))
+    ? `Tasks since ${formatLocalTime(sinceUnixMs)}`
+    : 'Tasks since the last status (--since 24h also shows the earlier ones)'
+  return `${cli.display.paint('bold', title)}\n${entries.map((entry) => renderEntry(cli, entry)).join('')}\n`
 }
 
 function renderEntry(cli: Cli, { kind, text, errorLine, commands }: RecapEntry): string {
