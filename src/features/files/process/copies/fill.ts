@@ -30,6 +30,7 @@ import {
   type FolderChanges,
   folderModeAt,
   haveSameStamps,
+  indexByPath,
   isFile,
   isMachineSpecificFolder,
   isMachineSpecificName,
@@ -242,14 +243,14 @@ class CopyUpdater {
     const returned = readRestoredResults(copy)
     const isTrusted = old.barrier.trusts(copy.record) || !existsSync(copy.record)
     const known = (path: string) => (isTrusted ? returned.get(path) : undefined) ?? old.find(path)
-    const wanted = new Set(placed.entries.map(({ path }) => path))
+    const wanted = indexByPath(placed.entries)
     const isKept = (path: string): boolean =>
       path !== '' && (this.keep.includes(path) || isKept(parentOf(path)))
     // Paths that were uploaded before but not this time must be deleted, such as the `.git` of another commit.
     const earlier = [...before.folders, ...before.placed.keys(), ...returned.keys()].filter(
       (path) => !isKept(path),
     )
-    const sent = new Set([...wanted, ...earlier, ...ancestorFoldersOf(earlier)])
+    const sent = new Set([...wanted.keys(), ...earlier, ...ancestorFoldersOf(earlier)])
     const found = walk(copy.folder, this.omits(sent), undefined, focus?.namesIn)
     const own = this.roots.size === 0 ? found : this.withoutKept(found, wanted, before.placed, returned)
     const changes = compareFolder(placed.entries, own, known)
@@ -293,7 +294,7 @@ class CopyUpdater {
   /** Filters out the files that were made on this worker under kept paths. If an upload needs the same path, the worker's file is renamed. */
   private withoutKept(
     found: readonly Entry[],
-    wanted: ReadonlySet<string>,
+    wanted: ReadonlyMap<string, Entry>,
     stamps: ReadonlyMap<string, FileStamps>,
     returned: ReturnType<typeof readRestoredResults>,
   ): Entry[] {
@@ -303,7 +304,10 @@ class CopyUpdater {
       if (kind === 'folder' || !isBelowRoot(path)) return true
       const [before, now] = [returned.get(path)?.local ?? stamps.get(path), this.at(path)]
       if (before !== undefined && now !== undefined && haveSameStamps(before, now)) return true
-      if (wanted.has(path)) this.moveAway(path)
+      // An earlier upload has left this very version.
+      const entry = wanted.get(path)
+      if (isFile(entry) && entry.size === now?.size && Math.abs(entry.mtimeMs - now.mtimeMs) < 1) return true
+      if (entry !== undefined) this.moveAway(path)
       return false
     })
   }
