@@ -27,11 +27,23 @@ const HOME_WORDS = ['~', '$HOME', `\${HOME}`]
 const RUN_SCRIPTS =
   'for script in "$CONDA_PREFIX"/etc/conda/activate.d/*.sh; do . "$script" >&2; done; exec "$@"'
 
-/** `$0` is uv, and the sources end at `--`. An extension may need the installed PyTorch for its build. */
-const INSTALL_SOURCES = `while [ "$1" != -- ]; do
-  install() { "$0" pip install --quiet --no-deps --python python --prefix "$POPULI_ENVIRONMENT_LAYER" "$@"; }
-  { install "$1" 2>/dev/null || install --no-build-isolation "$1"; } </dev/null >&2 || echo "populi: $1 could not be installed" >&2
-  shift
+/**
+ * `$0` is uv. Each package has three arguments, up to `--`: its source, an option for uv, and the archive in which its build is kept. An
+ * extension may need the installed PyTorch for its build. setuptools builds beside the archive, or its objects would count as results.
+ */
+const INSTALL_SOURCES = `build() {
+  echo "populi: building \${1##*/} for this machine; later commands reuse that" >&2
+  mkdir -p "\${3%/*}" && echo '*' >"\${3%/*}/.gitignore" && rm -f "\${3%-*}"-*.tar && made=$(mktemp -d "$3.XXXXXX") || return
+  printf '[build]\\nbuild_base = %s\\n' "$made.build" >"$made.cfg"
+  install() { DIST_EXTRA_CONFIG=$made.cfg "$0" pip install --quiet --no-deps --python python --prefix "$made" "$@"; }
+  { install $2 "$1" 2>/dev/null || install --no-build-isolation $2 "$1"; } &&
+    tar -C "$made" -cf "$made.part" --exclude=.lock . && sync "$made.part" && mv "$made.part" "$3"
+  rm -rf "$made" "$made".*
+}
+while [ "$1" != -- ]; do
+  { [ -f "$3" ] || build "$@"; [ -f "$3" ] && tar -C "$POPULI_ENVIRONMENT_LAYER" -xf "$3"; } </dev/null >&2 ||
+    echo "populi: $1 could not be installed" >&2
+  shift 3
 done; shift; unset POPULI_ENVIRONMENT_LAYER; exec "$@"`
 
 export interface CommandChange {
@@ -39,7 +51,7 @@ export interface CommandChange {
   readonly homePaths?: readonly string[]
   readonly launcher?: readonly string[] | undefined
   readonly script?: string | undefined
-  /** The program uv, and the packages that it installs into the layer first. */
+  /** The arguments of `INSTALL_SOURCES`. */
   readonly installs?: readonly string[] | undefined
 }
 

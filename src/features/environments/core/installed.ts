@@ -51,8 +51,8 @@ export const PLACEHOLDERS = { folder: '@populi-folder@', layer: '@populi-layer@'
 export const localPackagesSchema = z.object({
   /** By their path in the layer, where `site` stands for `site-packages`. The content is in Latin-1. */
   files: z.array(z.tuple([z.string().regex(/^(site|bin|src)(\/(?!\.\.?(\/|$))[^/\0]+)+$/), z.string()])),
-  /** Paths in the uploaded folder, from which the others are installed. */
-  sources: z.array(z.string()),
+  /** The others are built from their path in the uploaded folder. The stamp changes when one is installed anew at home. */
+  sources: z.array(z.object({ path: z.string(), stamp: z.string(), isEditable: z.boolean() })),
   /** Those that the task lacks, each with the cause. */
   absent: z.array(z.string()),
 })

@@ -27,7 +27,7 @@ import { isDiskFull } from '../core/installer-output.ts'
 import type { EnvironmentBuilder } from './build/builder.ts'
 import { LAYER_MARKER, writeLayer } from './layer.ts'
 import { unpack } from './packing.ts'
-import type { Entry, EntryUser, EnvironmentStore } from './store.ts'
+import { type Entry, type EntryUser, type EnvironmentStore, hashOf } from './store.ts'
 
 const REPORT_MS = 250
 const NO_LOCAL_PACKAGES: LocalPackages = { files: [], sources: [], absent: [] }
@@ -183,6 +183,15 @@ export class TaskEnvironment {
     }
     activations.set(executionIdOf(record), activation)
     const { sources } = this.entry ? this.local : NO_LOCAL_PACKAGES
+    const listInstall = ({ path, stamp, isEditable }: LocalPackages['sources'][number]): string[] => [
+      join(copy ?? '', path),
+      isEditable ? '--editable' : '',
+      join(
+        copy ?? '',
+        '.cache/populi',
+        `${hashOf(path)}-${hashOf([stamp, this.entry?.folder, this.layer])}.tar`,
+      ),
+    ]
     const change = {
       launcher,
       script,
@@ -191,7 +200,7 @@ export class TaskEnvironment {
         homePath ?? [],
         inside ? relative(`/${command.files?.inside ?? ''}`, `/${inside}`) : [],
       ].flat(),
-      installs: copy && sources.length > 0 ? [this.uv, ...sources.map((one) => join(copy, one))] : undefined,
+      installs: copy && sources.length > 0 ? [this.uv, ...sources.flatMap(listInstall)] : undefined,
     }
     const output = buildActivationOutput(activation, change)
     return {

@@ -51,11 +51,13 @@ export async function readLocalPackages(
     ...loose.map((source, at) => ({
       name: basename(source),
       source,
+      info: source,
+      isEditable: false,
       read: () => readLoosePath(`path-${at}`, source, folder),
     })),
     ...unknown,
   ]
-  for (const { name, source, read } of packages) {
+  for (const { name, source, info, isEditable, read } of packages) {
     const files = await read().catch(() => undefined)
     const fits =
       files && Buffer.byteLength(pack([all.files, files]), 'base64') <= LIMITS.uploadedPackagesBytesMax
@@ -65,7 +67,11 @@ export async function readLocalPackages(
         `${name} (its origin is not recorded; install it again with \`pip install --force-reinstall --no-deps --use-pep517 ${name}${readPin(source)}\`)`,
       )
     else if (folder !== undefined && isBelow(source, folder) && !isBelow(source, site))
-      all.sources.push(relative(folder, source) || '.')
+      all.sources.push({
+        path: relative(folder, source) || '.',
+        stamp: `${(await stat(info)).mtimeMs}`,
+        isEditable,
+      })
     else
       all.absent.push(
         `${name} (${source} is outside the uploaded folder, and is compiled or larger than ${formatSize(LIMITS.uploadedPackagesBytesMax)})`,
