@@ -141,6 +141,34 @@ describe('a command gives the result of home', SLOW, () => {
     expect(await user.out('$RUN -- .venv/bin/mine')).toBe('fork mine.fast')
   })
 
+  it('with a compiled package of the folder, which is built once for each installation at home', async () => {
+    const user = openProject()
+    writeFileSync(
+      join(user.folder, 'setup.py'),
+      'from setuptools import *\nsetup(name="fast", version="1", py_modules=[], ext_modules=[Extension("fast", ["fast.c"])])\n',
+    )
+    await user.does(`git init -q; printf '.venv\\nbuild\\n*.egg-info\\n' >.gitignore; ${VENV}`)
+    const show = `$RUN -- .venv/bin/python -c 'import fast; print(fast.__doc__)'`
+    const building = expect.stringMatching(/^(?!.*displaced).*populi: building/s)
+    for (const text of ['old', 'new']) {
+      writeFileSync(
+        join(user.folder, 'fast.c'),
+        `#include <Python.h>\nstatic PyModuleDef m = {PyModuleDef_HEAD_INIT, "fast", "${text}"};\nPyMODINIT_FUNC PyInit_fast(void) { return PyModule_Create(&m); }\n`,
+      )
+      await user.does('rm -rf build; .venv/bin/pip install -q .')
+      expect(await user.type(show)).toMatchObject({ out: text, err: building })
+      expect(await user.type(show)).toMatchObject({ out: text, err: '' })
+    }
+  })
+
+  it('with the packages of npm', async () => {
+    const user = openProject()
+    await user.does('npm init -y; npm install --save-exact ms@2.1.3')
+    const show = `node -p 'require("ms")("1s")'`
+    expect(await user.out(`$RUN -- ${show}`)).toBe('1000')
+    expect(await user.type(`$RUN -- ${show}`)).toMatchObject({ out: '1000', err: '' })
+  })
+
   it('with two wheels that have the same module, in either order', async () => {
     const user = openProject()
     await user.does(VENV)

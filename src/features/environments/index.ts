@@ -17,7 +17,7 @@ export const environmentsFeature = defineFeature({
     {
       ...COMMON,
       flag: '--no-environment',
-      help: 'the command has the Python packages of its worker',
+      help: 'the command has the Python packages of its worker, and no packages of Node.js are installed for it',
       field: 'environment.isNamed',
     },
   ],
@@ -26,6 +26,7 @@ export const environmentsFeature = defineFeature({
     if (environment === false || (environment ?? request.folder) === undefined) return request
     const { findEnvironment } = await import('./cli/find-environment.ts')
     const found = await findEnvironment(cli.io, request, environment)
-    return found ? { ...request, environment: found } : request
+    const { withNodePackages } = await import('./cli/node-packages.ts')
+    return withNodePackages(found ? { ...request, environment: found } : request)
   },
 })
