@@ -1,7 +1,7 @@
 /** Computes the folder of a request from `--files` and the related options. */
-import { realpathSync } from 'node:fs'
-import { relative, resolve, sep } from 'node:path'
-import { CodedError, invalidInput, tryOrUndefined } from '../base/index.ts'
+import { existsSync, realpathSync } from 'node:fs'
+import { join, relative, resolve, sep } from 'node:path'
+import { CodedError, invalidInput, PROJECT_TOOLS, tryOrUndefined } from '../base/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
 import { absolutePath, type CliIo } from './io.ts'
 import { resolveHomeFolder } from './project/find-project.ts'
@@ -62,6 +62,9 @@ export function buildFolderRequest(
   const alias = resolve(io.cwd, io.env['PWD'] ?? '', relative(here, path))
   const all = (field: string, paths: readonly string[]): string[] =>
     paths.map((one) => relativeToFolder(io, path, field, one))
+  // A command that starts in a configured build folder means that one.
+  const isInBuild = start !== '' && PROJECT_TOOLS.buildCaches.some((name) => existsSync(join(here, name)))
+  const alsoIfThere = [...all('--with', unmade), ...(isInBuild && !keep.length ? [start] : [])]
   return {
     folder: {
       path,
@@ -70,7 +73,7 @@ export function buildFolderRequest(
         '--with',
         also.filter((one) => !unmade.includes(one)),
       ),
-      ...(unmade.length > 0 && { alsoIfThere: all('--with', unmade) }),
+      ...(alsoIfThere.length > 0 && { alsoIfThere }),
       ...(keep.length > 0 && { keep: all('--keep', keep) }),
       deletes,
       ...(checkpoint !== undefined && { checkpoint: relativeToFolder(io, path, '--checkpoint', checkpoint) }),

@@ -1,7 +1,7 @@
 /** Explains a failure by something that the command's error names, and that is here but not on its worker. */
 
 import { existsSync, globSync } from 'node:fs'
-import { isAbsolute, join, relative, resolve } from 'node:path'
+import { basename, isAbsolute, join, relative, resolve } from 'node:path'
 import { listDatasetOptions, PROJECT_TOOLS, quoteForShell } from '../base/index.ts'
 import type { ExcludedPathView, RunRequest, TaskView } from '../node/control/index.ts'
 import type { CliIo } from './io.ts'
@@ -52,10 +52,14 @@ export function findMissingInputHint(
   const ofDataset = findDatasetHint(cwd, request, errors)
   if (ofDataset !== undefined) return ofDataset
   const above = [...words].find(
-    (word) => word.startsWith('../') && isHere(word) && join(folder.inside ?? '', word).startsWith('../'),
+    (word) =>
+      (word.startsWith('../') && isHere(word) && join(folder.inside ?? '', word).startsWith('../')) ||
+      (isAbsolute(word) && folder.path.startsWith(`${word}/`) && existsSync(join(word, '.git'))),
   )
   if (above !== undefined)
     return `${above} is above this folder, and was not uploaded; an empty populi.project.toml in the outer folder makes that the uploaded one`
+  const ofBuild = findBuildHint(cwd, request, errors, leftOut)
+  if (ofBuild !== undefined) return ofBuild
   const isNamed = ({ path, because }: ExcludedPathView): boolean => {
     if (path === '.git') return /not a git repository|unable to detect version/i.test(errors)
     const name = path.replace(/^\*\*\/|\/$/g, '')
@@ -69,6 +73,25 @@ export function findMissingInputHint(
     ? `${path} was not uploaded; \`--with ${quoteForShell([path])}\` uploads it${formatDatasetAdvice([missed], folder.inside)}`
     : (findSetupHint(request, errors) ??
         (hasOtherEnvironment(task) ? undefined : findModuleHint({ cwd, env }, request, errors)))
+}
+
+function findBuildHint(
+  cwd: string,
+  { argv, folder }: RunRequest,
+  errors: string,
+  leftOut: readonly ExcludedPathView[],
+): string | undefined {
+  if (!/no such file|not a directory|could not load cache|failed to change working/i.test(errors))
+    return undefined
+  const isConfigured = (path: string): boolean =>
+    leftOut.some((one) => one.by === '--keep' && basename(one.path) === basename(path)) &&
+    !folder?.keep?.some((one) => basename(one) === basename(path)) &&
+    PROJECT_TOOLS.buildCaches.some((name) => existsSync(resolve(cwd, path, name)))
+  const path = argv.flatMap((word) => word.split(/[\s;&|"'=]+/)).find(isConfigured)
+  return (
+    path &&
+    `${path} was configured here, and each machine keeps its own; configure it on the worker too, or \`--with ${quoteForShell([path])}\` uploads this one`
+  )
 }
 
 function findDatasetHint(cwd: string, { demand, folder }: RunRequest, errors: string): string | undefined {

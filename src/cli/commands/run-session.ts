@@ -331,7 +331,7 @@ export class RunSession {
     const ran = task.exitCode !== undefined || task.signal !== undefined
     const { cli, request, options } = this
     const missed =
-      task.exitCode && request
+      (task.exitCode || task.signal === 'SIGABRT') && request
         ? findMissingInputHint(cli.io, request, this.errorTail, this.leftOut, task)
         : undefined
     const hint = findTaskFailureHint(task, cli.words.includes('run') ? cli.words : undefined)

@@ -1,4 +1,5 @@
 /** Which environment a command gets, and what is recorded of it. */
+
 import { createHash } from 'node:crypto'
 import { chmodSync, mkdirSync, mkdtempSync, realpathSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -6,6 +7,7 @@ import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { findMissingInputHint } from '../../../src/cli/missing-input-hints.ts'
 import { findEnvironment } from '../../../src/features/environments/cli/find-environment.ts'
+import { withNodePackages } from '../../../src/features/environments/cli/node-packages.ts'
 import { activate } from '../../../src/features/environments/core/activation.ts'
 import { installedSchema, localPackagesSchema } from '../../../src/features/environments/core/installed.ts'
 import { EnvironmentRecorder } from '../../../src/features/environments/node/home/recorder.ts'
@@ -393,4 +395,32 @@ test('a failure for the lack of node_modules gives the line of a setup', () => {
     [],
   )
   expect(hint).toContain('`setup = "npm ci"` in populi.project.toml')
+})
+
+test.each([
+  ['npm run build', /^npm install /],
+  ['node bin/a.mjs', /^! command -v npm .*npm install /],
+  ['node_modules/.bin/tsc', /npm install /],
+  ['npm ci', undefined],
+  ['python node', undefined],
+])('beside node_modules, `%s` has the setup %s', (line, run) => {
+  write({ 'p/package.json': '{}' })
+  expect(withNodePackages(buildRequest(line)).folder?.setup).toBeUndefined()
+  write({ 'p/node_modules/a/index.js': '' })
+  expect(withNodePackages(buildRequest(line)).folder?.setup).toEqual(
+    run && { run: expect.stringMatching(run), when: ['package.json'] },
+  )
+})
+
+test('a failure in a build folder of this machine, or for the sources above it, names the cure', () => {
+  write({ 'p/build/CMakeCache.txt': '', 'p/.git/HEAD': '' })
+  const [cwd, path] = [join(root, 'p'), join(root, 'p/build')]
+  const leftOut = [{ path: 'build', because: 'machine', by: '--keep' } as const]
+  const missing = 'make: *** build: No such file or directory.  Stop.'
+  expect(findMissingInputHint({ cwd, env: {} }, buildRequest('make -C build'), missing, leftOut)).toContain(
+    '`--with build`',
+  )
+  const request = buildRequest('make', { folder: { path, also: [], deletes: false } })
+  const above = `CMake Error: The source directory "${cwd}" does not exist.`
+  expect(findMissingInputHint({ cwd: path, env: {} }, request, above, [])).toContain('populi.project.toml')
 })
