@@ -33,6 +33,8 @@ export const PROJECT_TOOLS = {
   /** The default of `setup-when`. */
   lockFiles:
     /^(requirements.*\.txt|pyproject\.toml|(environment|conda-lock)\.ya?ml|(uv|poetry|pdm|pixi|Pipfile|yarn|bun|Gemfile|composer|renv)\.lock|package(-lock)?\.json|pnpm-lock\.yaml|Manifest\.toml)$/,
+  /** Tools generate these beside the sources, and git often ignores them: the version of Python, translations, and modules. */
+  generatedInputs: /^(\.python-version|_version\.py|.+(\.mo|_pb2(_grpc)?\.py|\.(cpython-[^.]+|abi3)\.so))$/,
   /** For each of these files: the setup that installs its packages, and the error that shows their lack. */
   setups: [
     ['pnpm-lock.yaml', 'pnpm install', NO_NODE_MODULE],

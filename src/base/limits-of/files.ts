@@ -56,6 +56,8 @@ export const FILES_LIMITS = {
   placedResultsMax: 400_000,
   /** Ignored results of earlier commands that are uploaded to a machine which lacks them, the smallest first. The others are named, and `--with` uploads them. */
   resultsUploadedBytesMax: 100 * MiB,
+  /** The size of the ignored paths that are uploaded because the command names them. A larger one needs `--with` or `--dataset`. */
+  namedInputBytesMax: 256 * MiB,
   /** Predecessors of a task with `--after` whose results are uploaded whatever their size. Beyond the limit, results of the earliest are treated like any others. */
   resultsNeededTasksMax: 256,
   /** Folders whose modification times are copied with an upload or its results. Beyond the limit, the deepest get the time of the transfer. */

@@ -1,7 +1,7 @@
 /** The submitter's side: scans the folders of this node's tasks, and downloads their results. */
 
 import { existsSync } from 'node:fs'
-import { isAbsolute, join, relative } from 'node:path'
+import { isAbsolute, join, relative, resolve } from 'node:path'
 import {
   CodedError,
   EMPTY_RECEIPT,
@@ -15,6 +15,7 @@ import {
   type Notice,
   notice,
   type PeerId,
+  PROJECT_TOOLS,
   present,
   quoteForShell,
   type Receipt,
@@ -161,6 +162,8 @@ export class SubmitterFiles implements ResultDownloadService {
       serverCommits: request.folderSeen?.serverCommits,
       after,
       start,
+      // An ignored file of a server is its data, which the one here must not replace.
+      named: keepsCopy(request.demand?.resources) ? [] : listNamedPaths(argv, folder),
       checkpoint,
       isDryRun,
       reuses: true,
@@ -203,7 +206,11 @@ export class SubmitterFiles implements ResultDownloadService {
       return {
         request: {
           ...request,
-          folder: { ...folder, followsEdits },
+          folder: {
+            ...folder,
+            followsEdits,
+            ...(seen.named && { alsoIfThere: [...(folder.alsoIfThere ?? []), ...seen.named] }),
+          },
           names,
           folderBytes,
           folderSeen,
@@ -535,6 +542,15 @@ type Folder = NonNullable<RunRequest['folder']>
 /** The path that the command needs in order to start: its program if that is a relative path, otherwise its working folder. */
 function startOf([program = '']: readonly string[], { inside = '' }: Folder): string {
   return join(inside, program.includes('/') && !isAbsolute(program) ? program : '')
+}
+
+/** The words of the command that could be paths in the folder, also after `=`. A shell's script is no path. */
+export function listNamedPaths(argv: readonly string[], { path, inside = '' }: Folder): string[] {
+  const isScript = (at: number): boolean => /(^|\/)\w*sh$/.test(argv[0] ?? '') && argv[at - 1] === '-c'
+  const words = argv.flatMap((word, at) => (isScript(at) ? [] : [word, word.slice(word.indexOf('=') + 1)]))
+  return [...new Set(words.map((word) => relative(path, resolve(path, inside, word))))].filter(
+    (one) => one !== inside && one !== '' && !/^\.\.(\/|$)/.test(one) && !PROJECT_TOOLS.envFiles.test(one),
+  )
 }
 
 /** Checks that the command's program or working folder will be uploaded. @throws CodedError `files.of_this_machine`, `files.stays_here` */

@@ -208,6 +208,8 @@ export const FILES_PROCESS_OPERATIONS = {
       /** The `--with` paths, relative to the folder. Those in `also` must exist; those in `alsoIfThere` need not. */
       also: paths,
       alsoIfThere: paths.optional(),
+      /** The paths that the command names. Those in the result were uploaded although git ignores them. */
+      named: paths.optional(),
       keep: paths.optional(),
       /** The files of earlier servers from this folder. */
       serverData: paths.optional(),
@@ -246,6 +248,7 @@ export const FILES_PROCESS_OPERATIONS = {
       unsaved: z.strictObject(size).optional(),
       /** For a dry run: the files, or the names in the folder itself if there are many. */
       uploaded: z.array(z.strictObject({ path: z.string(), ...size })).optional(),
+      named: paths.optional(),
       hasStart: z.boolean().optional(),
       hasEnvFile: z.boolean().optional(),
       hasCheckpoints: z.boolean().optional(),

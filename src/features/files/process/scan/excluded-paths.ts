@@ -53,7 +53,7 @@ export class ExcludedPathCollector {
 }
 
 /** Adds up the sizes at and below `paths`, to which it appends what it visits. @returns nothing beyond `statsMax`. */
-function measure(paths: string[], statsMax: number): number | undefined {
+export function measure(paths: string[], statsMax: number): number | undefined {
   let bytes = 0
   for (const path of paths) {
     if (paths.length > statsMax) return undefined

@@ -8,7 +8,13 @@ import {
   statSync,
 } from 'node:fs'
 import { posix } from 'node:path'
-import { CodedError, describeFileError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
+import {
+  CodedError,
+  describeFileError,
+  LIMITS,
+  PROJECT_TOOLS,
+  tryOrUndefined,
+} from '../../../../base/index.ts'
 import {
   ancestorFoldersOf,
   buildUnignoreLine,
@@ -33,10 +39,12 @@ import { ExcludedPathCollector, type LeftOutPath } from './excluded-paths.ts'
 import type { GitView } from './git-view.ts'
 import { ignoreFilesIn, readAncestorIgnoreFiles } from './ignore-files.ts'
 import { isOrdinaryRepository } from './linked-repository.ts'
+import type { NamedInputs } from './named-inputs.ts'
 
 interface ScanOptions {
   /** Extra paths to include, like those of `--with`, but without an error if they are missing. */
   readonly alsoIfThere?: readonly string[] | undefined
+  readonly named?: NamedInputs | undefined
   readonly keep?: readonly string[] | undefined
   readonly git?: GitView | undefined
   readonly results?: EarlierResults | undefined
@@ -160,16 +168,23 @@ class FolderScan {
       return
     }
     const root = within?.root ?? path
-    const isTracked = this.isTracked(path, reason)
+    const isTracked = this.isTracked(path, reason) || (!isFolder && !within && isGeneratedInput(name, reason))
+    const named = isIgnoredByGit(reason) ? this.options.named : undefined
     const mayBeResult = reason.because === 'ignored' && this.results.mayHave(path)
     const isAsked = reason.because === 'ignored' ? rules.leadsToMore(name) : rules.isSpelledOut(name, true)
     if (isFolder && within === undefined && isIgnoredByGit(reason) && isEmptyFolder(path))
       this.add(folderEntry(statSync(path), path))
-    else if (isFolder && name !== STATE_FOLDER_NAME && (isTracked || mayBeResult || isAsked))
+    else if (
+      isFolder &&
+      name !== STATE_FOLDER_NAME &&
+      (isTracked || mayBeResult || isAsked || named?.mayHave(path))
+    )
       this.enter(path, rules, { reason, root })
     else if (
       !isFolder &&
-      (isTracked || (mayBeResult && this.results.take(path, root, reason, lstatSync(path))))
+      (isTracked ||
+        (mayBeResult && this.results.take(path, root, reason, lstatSync(path))) ||
+        named?.take(path))
     )
       this.addLeaf(path, found)
     else {
@@ -285,6 +300,10 @@ class FolderScan {
 
 const isIgnoredByGit = ({ because, by }: UploadExclusionReason): boolean =>
   because === 'ignored' && by?.endsWith('.populiignore') === false
+
+/** Without its lock file, an installer would choose other versions, and its new one would replace the user's. */
+const isGeneratedInput = (name: string, reason: UploadExclusionReason): boolean =>
+  isIgnoredByGit(reason) && (PROJECT_TOOLS.lockFiles.test(name) || PROJECT_TOOLS.generatedInputs.test(name))
 
 /** An empty folder has nothing to leave out, and a command may expect it for its output. */
 const isEmptyFolder = (path: string): boolean => tryOrUndefined(() => readdirSync(path).length) === 0

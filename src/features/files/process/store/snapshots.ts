@@ -44,6 +44,7 @@ import { listGitBlobs } from '../scan/git-blobs.ts'
 import { readGitView } from '../scan/git-view.ts'
 import { readLinkedRepository } from '../scan/linked-repository.ts'
 import { usesMtimeBasedBuilds } from '../scan/mtime-builds.ts'
+import { NamedInputs } from '../scan/named-inputs.ts'
 import { scanFolder } from '../scan/scan.ts'
 import { hashedName } from '../transfer/blocks.ts'
 import type { StoredFileTree } from '../tree-manifests.ts'
@@ -84,8 +85,12 @@ export class Snapshots {
     return await store.turns.run(folder, async () => {
       const scratch = [PROJECT_TOOLS.scratchFolder].filter((path) => existsSync(join(folder, path, '..')))
       const keep = [...new Set([...(request.keep ?? []), ...this.listOwnBuilds(request), ...scratch])]
+      const named = new NamedInputs(
+        folder,
+        request.named?.filter((path) => !keep.some((one) => isAtOrBelow(one, path))),
+      )
       const scan = (results: EarlierResults, sinceUnixMs?: number): ReturnType<typeof scanFolder> =>
-        scanFolder(folder, also, { alsoIfThere, keep, results, sinceUnixMs, git: view })
+        scanFolder(folder, also, { alsoIfThere, named, keep, results, sinceUnixMs, git: view })
       const list = (): Entry[] => scan(new EarlierResults(store.placed.of(folder), after)).entries
       const restored = request.isDryRun ? [] : repairUnsyncedResults(store, folder, list)
       const placed = store.refreshPlaced(folder)
@@ -104,7 +109,13 @@ export class Snapshots {
       using _held = store.hold(entries)
       if (request.isDryRun)
         return { ...summarize({ entries }, request), uploaded: listUploads(entries), leftOut: found.leftOut }
-      const tree = await this.take({ ...request, keep }, previous, entries, placed, state)
+      const tree = await this.take(
+        { ...request, keep, alsoIfThere: [...(alsoIfThere ?? []), ...named.used] },
+        previous,
+        entries,
+        placed,
+        state,
+      )
       const isNew = this.recordLeftOut(folder, found)
       const notices = [
         ...notice('files.repaired', { paths: restored }),
@@ -125,7 +136,11 @@ export class Snapshots {
           ? { ...one, isNew: true }
           : one,
       )
-      return { ...this.keep(request, tree, notices), leftOut }
+      return {
+        ...this.keep(request, tree, notices),
+        leftOut,
+        ...(named.used.size > 0 && { named: [...named.used] }),
+      }
     })
   }
 

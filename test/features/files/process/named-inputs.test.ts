@@ -1,0 +1,75 @@
+/** The ignored files that are uploaded without `--with`. */
+import { globSync, symlinkSync, truncateSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { LIMITS } from '../../../../src/base/index.ts'
+import { listNamedPaths } from '../../../../src/features/files/node/submitter-files.ts'
+import { Household } from './household.ts'
+import { write } from './support.ts'
+
+const folderOf = (path: string, inside = '') => ({ path, inside, also: [], deletes: false })
+
+async function upload(mesh: Household, line: string, options = {}) {
+  const named = listNamedPaths(line.split(' '), folderOf(mesh.folder))
+  let files: string[] = []
+  const { sent } = await mesh.run(
+    'attic',
+    (cwd) => {
+      files = globSync(['**/*.*', '**/.env'], { cwd }).sort()
+    },
+    { named, ...options },
+  )
+  return { files, named: sent.named }
+}
+
+test.each([
+  ['./a.bin -input data/train.txt', ['a.bin', 'data/train.txt']],
+  ['python --data=data', ['data/test.txt', 'data/train.txt']],
+  ['python set.dir=./half/', ['half/b.bin']],
+  ['python . .env data/private.txt .venv/a.py link', []],
+  ['sh -c a.bin', []],
+])('`%s` gets the ignored files %j', async (line, expected) => {
+  const mesh = new Household()
+  const names =
+    'a.bin half/b.bin data/train.txt data/test.txt data/private.txt .env .venv/pyvenv.cfg .venv/a.py'
+  write(mesh.folder, Object.fromEntries(names.split(' ').map((name) => [name, 'x'])))
+  write(mesh.folder, { '.gitignore': '*.bin\ndata\n.env\n.venv\nlink\n', '.populiignore': 'private.txt\n' })
+  symlinkSync(mesh.root, join(mesh.folder, 'link'))
+  const { files, named = [] } = await upload(mesh, line)
+  expect(files).toEqual(expected)
+  // A retry, and a task that follows edits, have only this list.
+  expect((await upload(mesh, 'true', { alsoIfThere: named })).files).toEqual(expected)
+})
+
+test('a named folder that is too large, or that stays on each machine, is not uploaded in part', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { '.gitignore': 'data\nbuild\n', 'data/a.txt': 'x', 'data/b.bin': '', 'build/a.o': '' })
+  truncateSync(join(mesh.folder, 'data/b.bin'), LIMITS.namedInputBytesMax)
+  expect(await upload(mesh, 'train data build/a.o', { keep: ['build'] })).toEqual({ files: [] })
+})
+
+test('a path is read from the working folder', () => {
+  expect(listNamedPaths(['x', '../data', '/p/a', '../../b', '.'], folderOf('/p', 'src'))).toEqual([
+    'src/x',
+    'data',
+    'a',
+  ])
+})
+
+test('lock files and generated modules are uploaded, unless their whole folder is ignored', async () => {
+  const mesh = new Household()
+  const needed = ['p/_version.py', 'p/de/messages.mo', 'uv.lock']
+  write(mesh.folder, Object.fromEntries([...needed, 'out/uv.lock'].map((name) => [name, 'x'])))
+  write(mesh.folder, { '.gitignore': 'uv.lock\n*.mo\n_version.py\nout\n' })
+  expect((await upload(mesh, 'true')).files).toEqual(needed)
+})
+
+test('a build folder that is uploaded only now and then gets no second versions of its files', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { '.gitignore': 'build\n', 'build/CMakeCache.txt': 'x', 'build/a.o': 'x' })
+  for (const also of [['build'], []]) await upload(mesh, 'true', { also })
+  expect((await upload(mesh, 'true', { also: ['build'] })).files).toEqual([
+    'build/CMakeCache.txt',
+    'build/a.o',
+  ])
+})
