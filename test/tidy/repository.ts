@@ -15,8 +15,12 @@ export type Finding = string
 export const ROOT = join(import.meta.dirname, '../..')
 
 /** Every file of the repository, sorted by path. */
-export const repositoryFiles = (): readonly TextFile[] =>
-  repositoryPaths().map((path) => ({ path, text: readFileSync(join(ROOT, path), 'utf8') }))
+let files: readonly TextFile[] | undefined
+
+export function repositoryFiles(): readonly TextFile[] {
+  files ??= repositoryPaths().map((path) => ({ path, text: readFileSync(join(ROOT, path), 'utf8') }))
+  return files
+}
 
 export function repositoryPaths(): readonly string[] {
   const options = ['ls-files', '-z', '--cached', '--others', '--exclude-standard']

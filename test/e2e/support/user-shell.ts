@@ -28,7 +28,7 @@ export class UserShell {
     const populi = `exec '${process.execPath}' '${TODAY}' --data-dir '${node.dataDir}'`
     writeFileSync(join(bin, 'populi'), `#!/bin/sh\n${populi} "$@"\n`, { mode: 0o755 })
     writeFileSync(join(bin, 'R'), `#!/bin/sh\n${populi} run --on attic --files -- "$@"\n`, { mode: 0o755 })
-    const all = { ...process.env, ...GIT_USER, NODE_COMPILE_CACHE: join(root, 'compile-cache'), ...env }
+    const all = { NODE_COMPILE_CACHE: join(root, 'compile-cache'), ...process.env, ...GIT_USER, ...env }
     this.env = { ...all, PATH: `${bin}:${env['PATH'] ?? process.env['PATH']}` }
   }
 
@@ -58,8 +58,8 @@ export class UserShell {
     return (await this.does(script)).out
   }
 
-  /** Repeats the script until it prints this. */
+  /** Repeats the script until it prints this. Each try starts processes, which would take a core from the nodes without a pause. */
   async until(script: string, printed: string | RegExp): Promise<void> {
-    await expect.poll(async () => (await this.type(script)).out).toMatch(printed)
+    await expect.poll(async () => (await this.type(script)).out, { interval: 500 }).toMatch(printed)
   }
 }
