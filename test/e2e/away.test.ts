@@ -144,7 +144,7 @@ it('3 real nodes: submit and down say what has to stay on', async () => {
     'populi: the task runs on desk, and all other machines may be switched off\n',
   )
   expect(await submit('--on', 'desk', '--fallback', 'none')).toContain('needs a majority of the voters')
-  expect(await desk.cli(['down'])).toMatch(/has ended 2 tasks\. This needed it: .*task/)
+  expect(await desk.cli(['down'])).toMatch(/has ended 2 tasks\. These depended on it: .*task/)
   await nas.end('SIGKILL')
   await untilConnected([laptop], 1)
 

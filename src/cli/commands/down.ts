@@ -52,7 +52,7 @@ function stopsText(stops: readonly { message: string }[]): string {
   if (stops.length === 0) return ''
   const named = stops.slice(0, STOPS_NAMED_MAX).map(({ message }) => printable(message))
   const more = stops.length > named.length ? `; and ${stops.length - named.length} more` : ''
-  return ` This needed it: ${named.join('; ')}${more}.`
+  return ` These depended on it: ${named.join('; ')}${more}.`
 }
 
 /**
