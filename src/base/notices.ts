@@ -42,6 +42,8 @@ export const NOTICES = {
     'task.advice': '{advice}',
   },
   changed: {
+    'files.named_inputs':
+      'uploaded although git ignores them, because the command names them: {paths}; a line in .populiignore keeps one here',
     'files.not_uploaded': 'not uploaded{cause}: {paths}; {advice}',
     'files.not_in_snapshot': 'not in the snapshot of the task, and taken as it is at the upload: {paths}',
     'files.after_wins':
@@ -57,8 +59,6 @@ export const NOTICES = {
       'lines or other changes of the command were made here or by another command as well, and are kept only once in {paths}; if each must count, use one file per command, `--after`, or `--shared-folder` with `--on`',
     'files.recreated':
       'the command changed files that were deleted or moved here meanwhile, so they are back: {paths}',
-    'files.set_aside':
-      'the task was restarted, and these results replace files that you had fetched from another attempt; {where}',
     'files.displaced': '{cause}; {where}',
     'files.stale':
       'a program has the old version of {paths} open or mounted, and sees the new one only if it opens that again',

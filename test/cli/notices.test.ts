@@ -46,7 +46,7 @@ it.each([
   ['files.folder_replaced', ended({ isFolderReplaced: true }), 'in the new one'],
   ['files.deduplicated', ended({ deduplicated: ['rows'] }), 'only once in rows'],
   ['files.recreated', ended({ recreated: ['a'] }), 'they are back: a'],
-  ['files.set_aside', ended({ setAside: ['old/a'] }), 'are now old/a'],
+  ['files.displaced', ended({ setAside: ['old/a'] }), 'are now old/a'],
   ['files.displaced', ended({ displaced: ['a.from-before-81'] }), 'are now a.from-before-81'],
   ['files.displaced', ended({ displaced: [`${SAVED}/out/a`] }), 'brings them back, for 30 days: out/a'],
   [

@@ -127,9 +127,13 @@ export function listReceiptNotices(receipt: Receipt | undefined, task: string, l
     Object.entries(OUTCOME_CODES).flatMap(([outcome, code]) =>
       notice(code, { paths: list(receipt?.[outcome as Outcome]) }),
     ),
-    notice('files.set_aside', { where: locate(receipt?.setAside) }),
     notice('files.displaced', {
-      cause: 'results have displaced files that the command did not get',
+      cause:
+        'the task was restarted, and these results replace files that you had fetched from another attempt',
+      where: locate(receipt?.setAside),
+    }),
+    notice('files.displaced', {
+      cause: 'results have displaced files of yours that were not uploaded',
       where: locate([...(receipt?.displaced ?? []), ...inside(receipt?.collided)]),
     }),
     notice('files.not_deleted', {

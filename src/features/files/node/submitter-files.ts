@@ -15,7 +15,6 @@ import {
   type Notice,
   notice,
   type PeerId,
-  PROJECT_TOOLS,
   present,
   quoteForShell,
   type Receipt,
@@ -549,7 +548,7 @@ export function listNamedPaths(argv: readonly string[], { path, inside = '' }: F
   const isScript = (at: number): boolean => /(^|\/)\w*sh$/.test(argv[0] ?? '') && argv[at - 1] === '-c'
   const words = argv.flatMap((word, at) => (isScript(at) ? [] : [word, word.slice(word.indexOf('=') + 1)]))
   return [...new Set(words.map((word) => relative(path, resolve(path, inside, word))))].filter(
-    (one) => one !== inside && one !== '' && !/^\.\.(\/|$)/.test(one) && !PROJECT_TOOLS.envFiles.test(one),
+    (one) => one !== inside && one !== '' && !/^\.\.(\/|$)/.test(one),
   )
 }
 

@@ -19,24 +19,25 @@ async function upload(mesh: Household, line: string, options = {}) {
     },
     { named, ...options },
   )
-  return { files, named: sent.named }
+  return { files, named: sent.named, notices: sent.warningCodes }
 }
 
 test.each([
   ['./a.bin -input data/train.txt', ['a.bin', 'data/train.txt']],
   ['python --data=data', ['data/test.txt', 'data/train.txt']],
   ['python set.dir=./half/', ['half/b.bin']],
-  ['python . .env data/private.txt .venv/a.py link', []],
+  ['python . .env app data/private.txt .venv/a.py link', []],
   ['sh -c a.bin', []],
 ])('`%s` gets the ignored files %j', async (line, expected) => {
   const mesh = new Household()
   const names =
-    'a.bin half/b.bin data/train.txt data/test.txt data/private.txt .env .venv/pyvenv.cfg .venv/a.py'
+    'a.bin half/b.bin data/train.txt data/test.txt data/private.txt .env app/.env .venv/pyvenv.cfg .venv/a.py'
   write(mesh.folder, Object.fromEntries(names.split(' ').map((name) => [name, 'x'])))
   write(mesh.folder, { '.gitignore': '*.bin\ndata\n.env\n.venv\nlink\n', '.populiignore': 'private.txt\n' })
   symlinkSync(mesh.root, join(mesh.folder, 'link'))
-  const { files, named = [] } = await upload(mesh, line)
-  expect(files).toEqual(expected)
+  const { files, named = [], notices } = await upload(mesh, line)
+  expect([files, notices]).toEqual([expected, expected[0] && ['files.named_inputs']])
+  expect((await upload(mesh, line)).notices).toBeUndefined()
   // A retry, and a task that follows edits, have only this list.
   expect((await upload(mesh, 'true', { alsoIfThere: named })).files).toEqual(expected)
 })
@@ -45,7 +46,10 @@ test('a named folder that is too large, or that stays on each machine, is not up
   const mesh = new Household()
   write(mesh.folder, { '.gitignore': 'data\nbuild\n', 'data/a.txt': 'x', 'data/b.bin': '', 'build/a.o': '' })
   truncateSync(join(mesh.folder, 'data/b.bin'), LIMITS.namedInputBytesMax)
-  expect(await upload(mesh, 'train data build/a.o', { keep: ['build'] })).toEqual({ files: [] })
+  expect(await upload(mesh, 'train data build/a.o', { keep: ['build'] })).toEqual({
+    files: [],
+    notices: ['files.not_uploaded'],
+  })
 })
 
 test('a path is read from the working folder', () => {

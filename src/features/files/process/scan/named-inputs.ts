@@ -2,13 +2,14 @@
 
 import { realpathSync } from 'node:fs'
 import { join } from 'node:path'
-import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
+import { LIMITS, PROJECT_TOOLS, tryOrUndefined } from '../../../../base/index.ts'
 import { ancestorFoldersOf } from '../../core/index.ts'
 import { measure } from './excluded-paths.ts'
 
 export class NamedInputs {
   /** The named paths of which the scan has taken an ignored file. */
   readonly used = new Set<string>()
+  readonly tooLarge = new Set<string>()
   private readonly folder: string
   private readonly paths: ReadonlySet<string>
   private readonly above: ReadonlySet<string>
@@ -45,7 +46,9 @@ export class NamedInputs {
     const visited = [join(realpathSync(this.folder), path)]
     const isLink = tryOrUndefined(() => realpathSync(join(this.folder, path))) !== visited[0]
     const bytes = isLink ? undefined : tryOrUndefined(() => measure(visited, LIMITS.leftOutScansMax))
-    fits = bytes !== undefined && bytes <= this.bytesLeft
+    const isSmall = bytes !== undefined && bytes <= this.bytesLeft
+    if (!isSmall && !isLink) this.tooLarge.add(path)
+    fits = isSmall && !visited.some((one) => PROJECT_TOOLS.envFiles.test(one))
     if (fits) this.bytesLeft -= bytes ?? 0
     this.fitting.set(path, fits)
     return fits

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import {
   CodedError,
   formatFirstFew,
+  formatSize,
   LIMITS,
   type Notice,
   notice,
@@ -116,8 +117,19 @@ export class Snapshots {
         placed,
         state,
       )
-      const isNew = this.recordLeftOut(folder, found)
+      const isNew = this.recordLeftOut(folder, found, [
+        ...mark('used', named.used),
+        ...mark('large', named.tooLarge),
+      ])
+      const listNew = (kind: string, paths: ReadonlySet<string>): string[] =>
+        [...paths].filter((path) => mark(kind, [path]).every(isNew))
       const notices = [
+        ...notice('files.named_inputs', { paths: listNew('used', named.used) }),
+        ...notice('files.not_uploaded', {
+          cause: `, because git ignores them and they are larger than ${formatSize(LIMITS.namedInputBytesMax)}`,
+          paths: listNew('large', named.tooLarge),
+          advice: '`--with PATH` uploads one, and `--dataset PATH` keeps one copy on each worker',
+        }),
         ...notice('files.repaired', { paths: restored }),
         ...this.compareCode(request.retryOf, tree),
         ...notice('files.not_uploaded', {
@@ -197,6 +209,7 @@ export class Snapshots {
   private recordLeftOut(
     folder: string,
     { leftOut, newlyIgnored }: ReturnType<typeof scanFolder>,
+    marks: readonly string[],
   ): (path: string) => boolean {
     const record = (place: string, paths: readonly string[]): string[] => {
       const file = join(place, 'left-out')
@@ -205,7 +218,7 @@ export class Snapshots {
       if (all.length > before.length) writeFileSync(file, all.slice(-LIMITS.leftOutScansTotalMax).join('\0'))
       return before
     }
-    const paths = [...leftOut.map(({ path }) => path), ...newlyIgnored]
+    const paths = [...leftOut.map(({ path }) => path), ...newlyIgnored, ...marks]
     const known = new Set([
       ...record(this.store.newest.folderOf(hashedName(folder)), paths),
       ...record(this.store.root, paths.includes('.git') ? ['.git'] : []),
@@ -486,6 +499,10 @@ export class Snapshots {
     return pathsOf([...changed, ...gone])
   }
 }
+
+/** Names a path among the left-out ones, for another notice that is given once. */
+const mark = (kind: string, paths: Iterable<string>): string[] =>
+  Array.from(paths, (path) => `${kind}:${hashedName(path)}`)
 
 /** No command misses a cache, a conflict copy or the result of an earlier one. */
 const mayBeInput = ({ path, because, by, madeOn }: ScanSummary['leftOut'][number]): boolean =>
