@@ -28,6 +28,8 @@ export const PROJECT_TOOLS = {
   /** How Optuna and MLflow are given a database. Two copies of one cannot be merged. */
   databaseUrl: /\bsqlite:\/\/\/(\w[\w./-]*)/g,
   trackerName: /\bmlflow\b/i,
+  /** The data file of coverage.py has absolute paths, and a report at home needs the sources there. */
+  coverageCommand: /(^|[\s/])coverage run\b|\s--cov\b/,
   trackerServerVariable: 'MLFLOW_TRACKING_URI',
   dependencyFiles: /^(requirements.*\.txt|pyproject\.toml|setup\.(py|cfg)|(environment|conda)\.ya?ml)$/,
   /** The default of `setup-when`. */

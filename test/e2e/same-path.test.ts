@@ -109,6 +109,11 @@ describe.runIf(canRunLaptopAndDesk()).each(['allowed', 'forbidden'] as const)(
       })
 
     if (mayMount) {
+      it('a command that measures coverage starts at the path of home', async () => {
+        const user = mesh.openShell()
+        expect(await user.out(`${RUN} -- sh -c pwd --cov`)).toBe(user.folder)
+      })
+
       it('J4: a command that names the folder by its absolute path finds it, unless the project says no', async () => {
         const user = mesh.openShell()
         expect(await user.out(`echo 7 >model; ${RUN} -- cp $PWD/model $PWD/copy; cat copy`)).toBe('7')

@@ -59,7 +59,10 @@ export async function readPathFacts(
         : mentioned,
     originNeed: isNamed
       ? 'required'
-      : (need ?? ((await hasEnvironmentOf(origin, copy)) ? 'preferred' : undefined)),
+      : (need ??
+        (PROJECT_TOOLS.coverageCommand.test(commandText(command)) || (await hasEnvironmentOf(origin, copy))
+          ? 'preferred'
+          : undefined)),
   }
 }
 
