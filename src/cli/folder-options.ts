@@ -1,6 +1,6 @@
 /** Computes the folder of a request from `--files` and the related options. */
 import { existsSync, realpathSync } from 'node:fs'
-import { join, relative, resolve, sep } from 'node:path'
+import { dirname, join, relative, resolve, sep } from 'node:path'
 import { CodedError, invalidInput, PROJECT_TOOLS, tryOrUndefined } from '../base/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
 import { absolutePath, type CliIo } from './io.ts'
@@ -17,6 +17,7 @@ export interface FolderOptions {
   readonly followEdits?: boolean
   readonly sharedFolder?: boolean
   readonly cwd?: string
+  readonly restart?: string
   /** The folder with a `populi.project.toml`, which is uploaded instead of the current one. */
   readonly projectFolder?: {
     readonly path: string
@@ -32,6 +33,7 @@ export interface FolderOptions {
 export function buildFolderRequest(
   io: Pick<CliIo, 'cwd' | 'env'>,
   options: FolderOptions,
+  argv: readonly string[] = [],
 ): Pick<RunRequest, 'folder'> {
   const { files = false, with: also = [], keep = [], delete: deletes = false } = options
   const { checkpoint, cwd, projectFolder, followEdits, sharedFolder } = options
@@ -52,9 +54,10 @@ export function buildFolderRequest(
       'no value together with --files: the command starts in the copy of the current folder',
     )
   const here = absolutePath(io, '.')
-  const { path = here, setup, unmade = [] } = projectFolder ?? {}
-  if (path === sep || `${resolveHomeFolder(io)}${sep}`.startsWith(`${path}${sep}`))
-    throw new CodedError('files.whole_home', { path })
+  const isBuild = PROJECT_TOOLS.buildCaches.some((name) => existsSync(join(here, name)))
+  const { setup, unmade = [] } = projectFolder ?? {}
+  const path = projectFolder?.path ?? findNeededRepository(io, options, argv, isBuild) ?? here
+  if (containsHome(io, path)) throw new CodedError('files.whole_home', { path })
   const pattern = keep.find((one) => /[*?]/.test(relative(path, absolutePath(io, one))))
   if (pattern !== undefined)
     throw invalidInput('--keep', pattern, 'a path without `*` and `?`; repeat the option for several')
@@ -63,7 +66,7 @@ export function buildFolderRequest(
   const all = (field: string, paths: readonly string[]): string[] =>
     paths.map((one) => relativeToFolder(io, path, field, one))
   // A command that starts in a configured build folder means that one.
-  const isInBuild = start !== '' && PROJECT_TOOLS.buildCaches.some((name) => existsSync(join(here, name)))
+  const isInBuild = start !== '' && isBuild
   const alsoIfThere = [...all('--with', unmade), ...(isInBuild && !keep.length ? [start] : [])]
   return {
     folder: {
@@ -83,6 +86,27 @@ export function buildFolderRequest(
       ...(setup !== undefined && { setup }),
     },
   }
+}
+
+const containsHome = (io: Pick<CliIo, 'env'>, path: string): boolean =>
+  path === sep || `${resolveHomeFolder(io)}${sep}`.startsWith(`${path}${sep}`)
+
+/** A command in a subfolder gets its whole repository if it reaches there with `..`, or starts in a build folder. */
+function findNeededRepository(
+  io: Pick<CliIo, 'cwd' | 'env'>,
+  { with: also = [], dataset, restart }: FolderOptions,
+  argv: readonly string[],
+  isBuild: boolean,
+): string | undefined {
+  // A server's data belongs to its folder, and `..` may mean a data set.
+  if (restart === 'always' || dataset?.length) return undefined
+  const here = absolutePath(io, '.')
+  const above = [...argv, ...also].flatMap((word) => /^(?:[\w.-]+=)?(\.\.(?:\/\S*)?)$/.exec(word)?.[1] ?? [])
+  if (above.length === 0 && !isBuild) return undefined
+  let root = here
+  while (!containsHome(io, root) && !existsSync(join(root, '.git'))) root = dirname(root)
+  const isInside = (path: string): boolean => `${resolve(here, path)}${sep}`.startsWith(`${root}${sep}`)
+  return !containsHome(io, root) && (isBuild || above.some(isInside)) ? root : undefined
 }
 
 /** @throws CodedError `input.invalid` */

@@ -119,7 +119,7 @@ export function buildRunRequest(
         ? undefined
         : unixMs(deadlineOptionParser('--deadline', LIMITS.commandTimeoutMsMax, io)(deadline)),
     traceparent: traceparentOf(io),
-    ...buildFolderRequest(io, needsFiles ? { ...options, files: true } : options),
+    ...buildFolderRequest(io, needsFiles ? { ...options, files: true } : options, argv),
   }
   for (const option of taskOptions.filter(({ isDerived }) => !isDerived)) {
     const given: unknown = Object(options)[parsedFlagKey(option)]
