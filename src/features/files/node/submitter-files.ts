@@ -75,6 +75,8 @@ const RELEASE_TRIES_MAX = 60
 const DOWNLOAD_RETRY_MS = 30_000
 const RELEASE_AGAIN_MS = 10_000
 const DISK_WORK_MS = 60_000
+/** Linux opens no longer path. */
+const PATH_CHARS_MAX = 4096
 
 interface SubmitterFilesInit extends FileTransferNetwork {
   readonly client: FilesClient
@@ -546,7 +548,7 @@ function startOf([program = '']: readonly string[], { inside = '' }: Folder): st
 /** The words of the command that could be paths in the folder, also after `=`. A shell's script is no path. */
 export function listNamedPaths(argv: readonly string[], { path, inside = '' }: Folder): string[] {
   const isScript = (at: number): boolean => /(^|\/)\w*sh$/.test(argv[0] ?? '') && argv[at - 1] === '-c'
-  const words = argv.flatMap((word, at) => (isScript(at) ? [] : [word, word.slice(word.indexOf('=') + 1)]))
+  const words = argv.flatMap((word, at) => (isScript(at) || word.length > PATH_CHARS_MAX ? [] : [word, word.slice(word.indexOf('=') + 1)]))
   return [...new Set(words.map((word) => relative(path, resolve(path, inside, word))))].filter(
     (one) => one !== inside && one !== '' && !/^\.\.(\/|$)/.test(one),
   )
