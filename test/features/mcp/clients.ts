@@ -32,7 +32,7 @@ export abstract class Agent {
     this.process = child
     this.lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]()
     this.closed = once(child, 'close')
-    child.stderr.pipe(process.stderr)
+    child.stderr.on('data', (chunk) => process.stderr.write(chunk))
   }
 
   /** @param tool `null` lists the tools. */
