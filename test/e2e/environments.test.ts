@@ -186,8 +186,12 @@ describe.runIf(canRunLaptopAndDesk())('a worker that has none of the packages', 
     place('.', 'near', 400_000)
     await user.does(`${PIP} ../*.whl *.whl; rm ../small*`)
     const { out, err } = await does(`$RUN -- sh -c 'small; near; tiny'`)
-    expect(out).toBe('small 1\nnear 1\ntiny 1')
+    expect(out, err).toBe('small 1\nnear 1\ntiny 1')
     expect(err).toMatch(/lacks far \(.*is outside the uploaded folder/)
+    expect(await does('$RUN -- near')).toMatchObject({
+      out: 'near 1',
+      err: expect.not.stringContaining('building'),
+    })
   })
 
   it('gives a pool without a folder the packages of its Python, and a login shell those of its task', async () => {

@@ -34,14 +34,15 @@ const RUN_SCRIPTS =
 const INSTALL_SOURCES = `build() {
   echo "populi: building \${1##*/} for this machine; later commands reuse that" >&2
   mkdir -p "\${3%/*}" && echo '*' >"\${3%/*}/.gitignore" && rm -f "\${3%-*}"-*.tar && made=$(mktemp -d "$3.XXXXXX") || return
-  printf '[build]\\nbuild_base = %s\\n' "$made.build" >"$made.cfg"
-  install() { DIST_EXTRA_CONFIG=$made.cfg "$0" pip install --quiet --no-deps --python python --prefix "$made" "$@"; }
-  { install $2 "$1" 2>/dev/null || install --no-build-isolation $2 "$1"; } &&
-    tar -C "$made" -cf "$made.part" --exclude=.lock . && sync "$made.part" && mv "$made.part" "$3"
-  rm -rf "$made" "$made".*
+  printf '[build]\\nbuild_base = %s\\n' "$made" >"$made/cfg"
+  install() { DIST_EXTRA_CONFIG=$made/cfg "$0" pip install --quiet --no-deps --python python --prefix "$POPULI_ENVIRONMENT_LAYER" "$@"; }
+  { install $2 "$1" 2>/dev/null || install --no-build-isolation $2 "$1"; } || { rm -rf "$made"; return 1; }
+  (cd "$POPULI_ENVIRONMENT_LAYER" && find . ! -type d -cnewer "$made/cfg" -print0 | tar --null -T - -cf "$made/tar") &&
+    sync "$made/tar" && mv "$made/tar" "$3"
+  rm -rf "$made"
 }
 while [ "$1" != -- ]; do
-  { [ -f "$3" ] || build "$@"; [ -f "$3" ] && tar -C "$POPULI_ENVIRONMENT_LAYER" -xf "$3"; } </dev/null >&2 ||
+  if [ -f "$3" ]; then tar -C "$POPULI_ENVIRONMENT_LAYER" -xf "$3"; else build "$@"; fi </dev/null >&2 ||
     echo "populi: $1 could not be installed" >&2
   shift 3
 done; shift; unset POPULI_ENVIRONMENT_LAYER; exec "$@"`
