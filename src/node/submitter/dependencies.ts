@@ -1,7 +1,7 @@
 /** Follows the tasks in `--after`, and the tasks that replace them. */
 
-import { rangesOfDependencies, type TaskId, toCodedError } from '../../base/index.ts'
-import type { TaskRecord } from '../../task/index.ts'
+import { LIMITS, rangesOfDependencies, type TaskId, toCodedError } from '../../base/index.ts'
+import { isDiskError, type TaskRecord } from '../../task/index.ts'
 import type { Submission } from './submission.ts'
 import type { SubmitterContext } from './submitter-context.ts'
 import { buildTaskView } from './task-views.ts'
@@ -52,25 +52,38 @@ async function awaitResults(
     while (resultDownload.isExpected && !later.isEnded)
       await new Promise<void>((resolve) => resultDownloads().later(resolve))
   }
-  try {
-    if (folder === undefined || later.isEnded) return undefined
-    const added = rangesOfDependencies([buildTaskView(earlier.task.record)])
-    const isKnown = added.every(([first]) =>
-      later.task.record.folder?.after?.some(([known]) => known === first),
-    )
-    if (!isKnown) {
-      await resultDownloads().addDependencies(later.task.record, added)
-      const now = later.task.record.folder ?? folder
-      later.handle({
-        type: 'folder-updated',
-        change: { after: rangesOfDependencies([], [...(now.after ?? []), ...added]) },
-      })
+  for (let tries = 1; ; tries++) {
+    try {
+      await addToFolder(resultDownloads(), later, earlier)
+      return undefined
+    } catch (thrown) {
+      const { code, message } = toCodedError(thrown)
+      // The old task of a server has stopped by now, so a passing fault must not end its successor.
+      const mayPass = isDiskError(code) || code === 'files.process_lost'
+      if (!mayPass || tries >= LIMITS.taskDiskErrorsMax)
+        return `its folder cannot be uploaded after task ${taskId}: ${message}`
     }
-    if (folder.followsChanges === true) await later.rescan()
-    return undefined
-  } catch (thrown) {
-    return `its folder cannot be uploaded after task ${taskId}: ${toCodedError(thrown).message}`
+    await new Promise<void>((resolve) => resultDownloads().later(resolve))
   }
+}
+
+async function addToFolder(
+  downloads: ReturnType<SubmitterContext['resultDownloads']>,
+  later: Submission,
+  earlier: Submission,
+): Promise<void> {
+  const { folder } = later.task.record
+  if (folder === undefined || later.isEnded) return
+  const added = rangesOfDependencies([buildTaskView(earlier.task.record)])
+  if (!added.every(([first]) => folder.after?.some(([known]) => known === first))) {
+    await downloads.addDependencies(later.task.record, added)
+    const now = later.task.record.folder ?? folder
+    later.handle({
+      type: 'folder-updated',
+      change: { after: rangesOfDependencies([], [...(now.after ?? []), ...added]) },
+    })
+  }
+  if (folder.followsChanges === true) await later.rescan()
 }
 
 /** The tasks that cannot start any more if this one does not complete, directly or indirectly. @param unfinished in any order. */

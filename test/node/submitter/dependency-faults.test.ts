@@ -1,0 +1,38 @@
+import { expect, it, vi } from 'vitest'
+import { CodedError, LIMITS, taskId } from '../../../src/base/index.ts'
+import { followDependency } from '../../../src/node/submitter/dependencies.ts'
+
+const UNWRITABLE = new CodedError('files.unwritable', { path: 'manifest', reason: 'no permission' })
+
+it.each([
+  ['an unwritable disk', 2, UNWRITABLE, undefined],
+  ['a killed files process', 1, new CodedError('files.process_lost'), undefined],
+  ['a disk that stays unwritable', LIMITS.taskDiskErrorsMax, UNWRITABLE, 'cannot be uploaded'],
+  ['a lost snapshot', 1, new CodedError('files.forgotten', { id: '2' }), 'cannot be uploaded'],
+])('a task with --after meets %s %i times', async (_, times, error, failure) => {
+  const id = taskId('1')
+  const record = { taskId: id, state: 'completed', work: { command: { argv: [], env: {} } }, demand: {} }
+  const earlier = {
+    task: { taskId: id, record: { ...record, runs: [], history: [] } },
+    home: async () => undefined,
+    resultDownload: {},
+  }
+  const later = { task: { record: { folder: { path: '/p' } } }, handle: vi.fn() }
+  let tries = 0
+  const downloads = {
+    later: (callback: () => void) => callback(),
+    addDependencies: async () => (++tries <= times ? Promise.reject(error) : undefined),
+  }
+  const tasks = { get: () => earlier as never, membersOf: () => [] }
+  await followDependency(
+    { resultDownloads: () => downloads } as never,
+    later as never,
+    { taskId: id, anyEnd: false },
+    tasks,
+  )
+  expect(later.handle).toHaveBeenLastCalledWith({
+    type: 'dependency-ended',
+    taskId: id,
+    failure: failure && expect.stringContaining(failure),
+  })
+})
