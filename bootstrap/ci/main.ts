@@ -1,10 +1,10 @@
-/** Prints the end of `.ci/run`, and decides its exit code. Usage, in the repository's root: node main.ts REPORTS */
+/** Prints the end of `.ci/run`, and decides its exit code. Usage, in the repository's root: node main.ts REPORTS SECONDS */
 import { existsSync, readFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { parse } from 'smol-toml'
 import { reportSchema, type Stage, skipsSchema, summarize } from './summary.ts'
 
-const [reports = ''] = process.argv.slice(2)
+const [reports = '', wallSeconds] = process.argv.slice(2)
 const read = (name: string): string => readFileSync(join(reports, name), 'utf8')
 
 function readStage(line: string): Stage {
@@ -22,6 +22,10 @@ function readStage(line: string): Stage {
 }
 
 const skips = skipsSchema.parse(parse(readFileSync('.ci/skips.toml', 'utf8'))['skip'])
-const { lines, hasPassed } = summarize(read('stages').trim().split('\n').map(readStage), skips)
+const { lines, hasPassed } = summarize(
+  read('stages').trim().split('\n').map(readStage),
+  skips,
+  Number(wallSeconds),
+)
 process.stdout.write(`${lines.join('\n')}\n`)
 process.exitCode = hasPassed ? 0 : 1

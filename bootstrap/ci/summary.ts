@@ -30,9 +30,11 @@ export interface Stage {
   readonly files: z.output<typeof reportSchema>['testResults']
 }
 
+/** @param wallSeconds less than the sum of the stages, if some have run side by side. */
 export function summarize(
   stages: readonly Stage[],
   skips: z.output<typeof skipsSchema>,
+  wallSeconds = stages.reduce((sum, { seconds }) => sum + seconds, 0),
 ): { readonly lines: readonly string[]; readonly hasPassed: boolean } {
   const tests = stages.flatMap((stage) =>
     stage.files.flatMap((file) => file.assertionResults.map((test) => ({ ...test, file: file.name, stage }))),
@@ -50,7 +52,7 @@ export function summarize(
   const uncounted = failedStages.filter((stage) => !failed.some((test) => test.stage === stage))
   const failures = failed.length + unlisted.length + uncounted.length
   const lines = [
-    ...formatTimes(stages),
+    ...formatTimes(stages, wallSeconds),
     ...failedStages.flatMap(({ name, log }) => ['', `== why ${name} failed`, ...extractFailure(log)]),
     ...failed.map(({ file, fullName }) => `failed: ${file}: ${fullName}`),
     ...unlisted.map(({ file, fullName }) => `skipped, but not in .ci/skips.toml: ${file}: ${fullName}`),
@@ -60,21 +62,20 @@ export function summarize(
   return { lines, hasPassed: failures === 0 }
 }
 
-function formatTimes(stages: readonly Stage[]): readonly string[] {
+function formatTimes(stages: readonly Stage[], wallSeconds: number): readonly string[] {
   const row = (seconds: number, name: string): string => `${seconds.toFixed(0).padStart(6)} s  ${name}`
   const slowest = stages
     .flatMap(({ files }) => files)
     .map(({ name, startTime, endTime }) => ({ name, seconds: (endTime - startTime) / 1000 }))
     .toSorted((one, other) => other.seconds - one.seconds)
     .slice(0, SLOWEST_FILES)
-  const total = stages.reduce((sum, { seconds }) => sum + seconds, 0)
   return [
     ...(slowest.length === 0 ? [] : ['', '== slowest test files']),
     ...slowest.map(({ seconds, name }) => row(seconds, name)),
     '',
     '== stages',
     ...stages.map(({ seconds, name, exitCode }) => row(seconds, exitCode === 0 ? name : `${name} FAILED`)),
-    row(total, 'in all'),
+    row(wallSeconds, 'in all'),
   ]
 }
 
