@@ -548,7 +548,9 @@ function startOf([program = '']: readonly string[], { inside = '' }: Folder): st
 /** The words of the command that could be paths in the folder, also after `=`. A shell's script is no path. */
 export function listNamedPaths(argv: readonly string[], { path, inside = '' }: Folder): string[] {
   const isScript = (at: number): boolean => /(^|\/)\w*sh$/.test(argv[0] ?? '') && argv[at - 1] === '-c'
-  const words = argv.flatMap((word, at) => (isScript(at) || word.length > PATH_CHARS_MAX ? [] : [word, word.slice(word.indexOf('=') + 1)]))
+  const words = argv.flatMap((word, at) =>
+    isScript(at) || word.length > PATH_CHARS_MAX ? [] : [word, word.slice(word.indexOf('=') + 1)],
+  )
   return [...new Set(words.map((word) => relative(path, resolve(path, inside, word))))].filter(
     (one) => one !== inside && one !== '' && !/^\.\.(\/|$)/.test(one),
   )
