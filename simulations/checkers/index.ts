@@ -119,7 +119,7 @@ export class CheckerSuite implements Observer {
       ...(options.driftBounded
         ? [
             new SingleOwner(sink, leases, takeovers, bound),
-            ...(remembers ? [new TerminatedAtEnd(sink)] : []),
+            ...(remembers ? [new TerminatedAtEnd(sink, takeovers)] : []),
             new AttachedSpan(sink, clocks, options.driftRatio),
             new NoEarlyExpiry(sink, { leases, clocks, takeovers }, options.driftRatio),
           ]

@@ -8,7 +8,8 @@
  *
  * An answer does not tell from which log it comes. A takeover applies the uncommitted entries of its copy, and its leader
  * answers a repeated renewal among them without a new entry, while the old log may never get that renewal. So an answer binds
- * only the newest log at its time, and later ones.
+ * only the newest log at its time, and later ones. Likewise, an entry that the old log applies after a takeover does not bind
+ * the new log, which has applied its copy earlier.
  */
 import type { LeaseId, PeerId } from '../../src/base/index.ts'
 import type { Observation, Observed } from '../observation.ts'
@@ -25,6 +26,8 @@ interface Span {
   readonly holder: PeerId
   /** The first index of the log in which the lease was granted or renewed last. */
   log: number
+  /** The first index of the newest log at that time. */
+  newestLog: number
   spanMs: number
   /** Beginning of the span, on the holder's clock. */
   fromMs: number
@@ -94,6 +97,7 @@ export class NoEarlyExpiry implements Checker {
     this.spans.set(leaseId, {
       holder,
       log: this.takeovers.logOf(index),
+      newestLog: this.takeovers.newestLog,
       spanMs: this.spanOf(ttlMs),
       fromMs: isClient(holder) ? Number.NEGATIVE_INFINITY : this.clocks.localMs(holder, atMs),
       sentMs: new Map(),
@@ -106,6 +110,7 @@ export class NoEarlyExpiry implements Checker {
     const span = this.spans.get(leaseId)
     if (span === undefined) return
     span.log = this.takeovers.logOf(index)
+    span.newestLog = this.takeovers.newestLog
     if (!isClient(span.holder)) span.fromMs = this.clocks.localMs(span.holder, atMs)
     span.spanMs = this.spanOf(ttlMs)
   }
@@ -122,7 +127,8 @@ export class NoEarlyExpiry implements Checker {
     span.expiredMs = this.clocks.localMs(span.holder, atMs)
     span.expiredIn = log
     const binding = [...span.sentMs].filter(([answeredIn]) => answeredIn <= log).map(([, sentMs]) => sentMs)
-    this.judge(leaseId, span, Math.max(span.fromMs, ...binding), 'it was granted or renewed', node, atMs)
+    if (log === span.log || log > span.newestLog) binding.push(span.fromMs)
+    this.judge(leaseId, span, Math.max(...binding), 'it was granted or renewed', node, atMs)
   }
 
   private invoked({ client, op, node, call, atMs }: Observed<'op-invoked'>): void {

@@ -1,26 +1,32 @@
 /**
  * A user who was told the final result of a task may reuse the machine, so nothing of the task runs at that time or
  * later (P3, P4). That includes an acknowledged cancel. As for `SingleOwner`, clock rates must keep their bound.
+ *
+ * A takeover does not wait for a machine that it could not reach. When that machine changes to the new log, its leases end at
+ * once, and its commands only afterwards. `docs/promises.md` names this exception, and `SingleOwner` makes it too.
  */
 import type { PeerId, ScopeKey, TaskId } from '../../src/base/index.ts'
 import type { Observation, Observed } from '../observation.ts'
 import { type Checker, REMEMBERED_ENDED_MAX, RecentMap, type Sink } from './checker.ts'
+import type { Takeovers } from './takeovers.ts'
 
 export class TerminatedAtEnd implements Checker {
   readonly name = 'quiet-at-end'
   private readonly sink: Sink
-  private readonly running = new Map<string, Observed<'execution-started'>>()
+  private readonly takeovers: Takeovers
+  private readonly running = new Map<string, Observed<'execution-started'> & { readonly log: number }>()
   private readonly settled = new RecentMap<ScopeKey, string>(REMEMBERED_ENDED_MAX)
 
-  constructor(sink: Sink) {
+  constructor(sink: Sink, takeovers: Takeovers) {
     this.sink = sink
+    this.takeovers = takeovers
   }
 
   observe(observation: Observation): void {
     switch (observation.type) {
       case 'execution-started': {
         const { key, execution, node, atMs } = observation
-        this.running.set(execution, observation)
+        this.running.set(execution, { ...observation, log: this.takeovers.logAt(node) })
         const state = this.settled.get(key)
         if (state !== undefined)
           this.report(`${execution} starts after ${key} was reported as ${state}`, node, atMs)
@@ -44,8 +50,8 @@ export class TerminatedAtEnd implements Checker {
     if (mayBeRunning === true) return
     const key = keyOfTask(task)
     this.settled.set(key, state)
-    for (const { key: other, execution, node } of this.running.values())
-      if (other === key)
+    for (const { key: other, execution, node, log } of this.running.values())
+      if (other === key && !(this.takeovers.logAt(node) > log && this.takeovers.isWaived(node, log)))
         this.report(`${execution} still runs when ${key} is reported as ${state}`, node, atMs)
   }
 

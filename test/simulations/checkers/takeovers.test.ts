@@ -123,6 +123,37 @@ describe('tokens and owners', () => {
   })
 })
 
+test.each([
+  [
+    'before',
+    [
+      'no-early-expiry: lease 2 expired 500.000 ms (clock of ada) after it was granted or renewed; its span is 990.000 ms',
+    ],
+  ],
+  ['after', []],
+])(
+  '3 voters: a grant that the old log applies %s a takeover, and an early expiry in the new log',
+  (when, found) => {
+    const told = adaLeads().at(0)
+    if (when === 'after') cydTakesOver(told, { expelled: [bob] })
+    told.at(600).granted(2, ada)
+    if (when === 'before') cydTakesOver(told, { expelled: [bob] })
+    told
+      .at(1100)
+      .tell({
+        type: 'lease-ended',
+        node: cyd,
+        index: logIndex(AT + 2),
+        key: key(),
+        leaseId: lease(2),
+        how: 'expired',
+      })
+    expect(
+      told.judged({ historiesComplete: false }).filter((one) => one.startsWith('no-early-expiry')),
+    ).toEqual(found)
+  },
+)
+
 describe('a renewal that is answered without an entry of its own', () => {
   const SENT_MS = 900
   const tooEarly = (passedMs: number, since: string) =>
