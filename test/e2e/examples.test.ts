@@ -76,7 +76,7 @@ describe.runIf(hasTools)('2 real nodes', { timeout: 900_000 }, () => {
   it('a sweep whose worker shuts down resumes, and has the results of a local run', async () => {
     const [submit = '', follow = ''] = copyExample('sweep', 3)
     const local = await user.out(`cp -r . ../local; cd ../local
-      printf '0.001\\n0.01\\n0.1\\n' | xargs -P 3 -n 1 python3 train.py | grep val_loss | sort`)
+      printf '0.001\\n0.01\\n0.1\\n' | xargs -P 3 -n 1 python3 train.py | grep -o 'val_loss [0-9.]* val_acc [0-9.]*' | sort`)
     expect(local.match(/val_loss/g)).toHaveLength(3)
 
     await user.does(submit)
