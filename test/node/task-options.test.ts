@@ -166,6 +166,8 @@ const populi = (cwd: string, ...words: string[]) =>
   cli(['--data-dir', dataDir, ...words], { features, cwd, terminal, deps: { connect: createControlClient } })
 
 beforeAll(async () => {
+  // The login shells are ended at once. In the middle of a developer's profile, that leaves a lock of pyenv for which later shells wait.
+  vi.stubEnv('HOME', root)
   for (const nodeId of ['desk', 'attic']) {
     const own = { dataDir: join(root, nodeId), nodeId }
     if (nodeId === 'desk') await initNode(own, features)
