@@ -138,16 +138,14 @@ test.each([
     if (when === 'after') cydTakesOver(told, { expelled: [bob] })
     told.at(600).granted(2, ada)
     if (when === 'before') cydTakesOver(told, { expelled: [bob] })
-    told
-      .at(1100)
-      .tell({
-        type: 'lease-ended',
-        node: cyd,
-        index: logIndex(AT + 2),
-        key: key(),
-        leaseId: lease(2),
-        how: 'expired',
-      })
+    told.at(1100).tell({
+      type: 'lease-ended',
+      node: cyd,
+      index: logIndex(AT + 2),
+      key: key(),
+      leaseId: lease(2),
+      how: 'expired',
+    })
     expect(
       told.judged({ historiesComplete: false }).filter((one) => one.startsWith('no-early-expiry')),
     ).toEqual(found)
