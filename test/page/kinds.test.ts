@@ -144,7 +144,7 @@ test('--all, the recap and rules take their kinds', async () => {
   expect(kindsIn(await user.out('populi status --since 1h'))).toEqual(kindsWith('recap'))
   const status = () => user.out(`script -qec 'populi status' /dev/null`)
   expect(await status()).toContain('a-job on attic')
-  expect(kindsIn(await status())).toEqual([])
+  expect(await status()).not.toContain('Tasks since')
   await user.does('populi wait $(populi submit --name final --on attic -- true)')
   expect(await status()).toMatch(/since the last status.*\n.*completed.* 1 task: final\s+\S*node/)
   const told = () => phone.posts.map(({ body }) => body.text).join('\n')
