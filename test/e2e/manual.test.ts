@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { controlClient } from '../../bootstrap/testbeds/control-client.ts'
-import { NODE_FLAGS } from '../../bootstrap/testbeds/demo-node.ts'
+import { CLI, NODE_FLAGS } from '../../bootstrap/testbeds/demo-node.ts'
 import { PlayedServer } from '../features/models/http/played-server.ts'
 import { compiler, FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
 import { NIGHTLY } from '../nightly.ts'
@@ -61,7 +61,7 @@ class Household {
 
   constructor(laptop: 'Linux' | 'Mac') {
     this.laptopPrefix = laptop === 'Mac' ? macPrefix(this.folder) : []
-    const populi = [process.execPath, ...NODE_FLAGS, join(ROOT, 'src/cli/main.ts')].join("' '")
+    const populi = [process.execPath, ...NODE_FLAGS, CLI].join("' '")
     const files = {
       'bin/populi': `#!/bin/sh\nexec '${populi}' "$@"\n`,
       'bin/laptop-populi': `#!/bin/sh\nexec '${[...this.laptopPrefix, populi].join("' '")}' "$@"\n`,

@@ -5,16 +5,9 @@ import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { controlClient } from '../../bootstrap/testbeds/control-client.ts'
-import type { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
+import { CLI, type DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
 import { LIMITS, taskId } from '../../src/base/index.ts'
-import {
-  type Agent,
-  type Answer,
-  BareAgent,
-  hasPython,
-  PROGRAM,
-  PythonAgent,
-} from '../features/mcp/clients.ts'
+import { type Agent, type Answer, BareAgent, hasPython, PythonAgent } from '../features/mcp/clients.ts'
 import { compiler, FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
 import { NIGHTLY } from '../nightly.ts'
 import { processesOf } from './support/conditions.ts'
@@ -43,7 +36,7 @@ function python(args: readonly string[], mode?: 'legacy'): Agent {
 
 async function bare(args: readonly string[] = [], ofMesh = ['--data-dir', desk.dataDir]): Promise<BareAgent> {
   const agent = await BareAgent.of(
-    spawn(process.execPath, [PROGRAM, 'mcp', ...ofMesh, ...args], { cwd: project }),
+    spawn(process.execPath, [CLI, 'mcp', ...ofMesh, ...args], { cwd: project }),
   )
   agents.push(agent)
   return agent

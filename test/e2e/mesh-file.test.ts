@@ -4,10 +4,9 @@ import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { controlClient } from '../../bootstrap/testbeds/control-client.ts'
+import { CLI } from '../../bootstrap/testbeds/demo-node.ts'
 import { folderForTest, meshFile } from '../features/schedules/mesh-file/support.ts'
 import { TestMesh, typedIn } from './support/mesh.ts'
-
-const CLI = join(import.meta.dirname, '../../src/cli/main.ts')
 
 const FILE = `zone = "UTC"
 [schedules.note]

@@ -1,8 +1,7 @@
 /** Two real nodes with things that are wrong. Every view has to tell the same, and the true cause. */
 import { execFileSync } from 'node:child_process'
-import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { ROOT } from '../tidy/repository.ts'
+import { CLI } from '../../bootstrap/testbeds/demo-node.ts'
 import { TestMesh } from './support/mesh.ts'
 
 let mesh: TestMesh
@@ -86,7 +85,7 @@ it('help and --json may come first', async () => {
 })
 
 it('the audit log names the task that has typed a command, in local time', async () => {
-  const populi = `${process.execPath} ${join(ROOT, 'src/cli/main.ts')} --data-dir ${mesh.get('desk').dataDir}`
+  const populi = `${process.execPath} ${CLI} --data-dir ${mesh.get('desk').dataDir}`
   const answer = await typed(`run --on desk -- ${populi} invite --role submitter`, { at: 'attic' })
   expect(answer).toContain('It will be a guest')
   expect(await typed('audit')).toMatch(/ \+05:30 +task \d+ of attic +invite\.create/)

@@ -6,10 +6,10 @@ import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { expect } from 'vitest'
 import { z } from 'zod'
+import { CLI } from '../../../bootstrap/testbeds/demo-node.ts'
 
 const at = (path: string): string => fileURLToPath(new URL(path, import.meta.url))
 const PYTHON = at('../../../node_modules/.cache/python/bin/python')
-export const PROGRAM = at('../../../src/cli/main.ts')
 export const hasPython = existsSync(PYTHON)
 
 const resultShape = z.object({
@@ -77,7 +77,7 @@ export abstract class Agent {
 export class PythonAgent extends Agent {
   /** @param mode `legacy` is the protocol before July 2026. */
   constructor(cwd: string, args: readonly string[], mode: 'auto' | 'legacy' = 'auto') {
-    const server = [process.execPath, PROGRAM, 'mcp', ...args]
+    const server = [process.execPath, CLI, 'mcp', ...args]
     super(
       spawn(PYTHON, [at('relay.py'), mode, ...server], {
         cwd,
