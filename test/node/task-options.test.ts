@@ -166,8 +166,6 @@ const populi = (cwd: string, ...words: string[]) =>
   cli(['--data-dir', dataDir, ...words], { features, cwd, terminal, deps: { connect: createControlClient } })
 
 beforeAll(async () => {
-  // The login shells are ended at once. In the middle of a developer's profile, that leaves a lock of pyenv for which later shells wait.
-  vi.stubEnv('HOME', root)
   for (const nodeId of ['desk', 'attic']) {
     const own = { dataDir: join(root, nodeId), nodeId }
     if (nodeId === 'desk') await initNode(own, features)
@@ -177,6 +175,8 @@ beforeAll(async () => {
       lend: true,
       hasGroups: true,
       containerEngine: 'off',
+      // A real login shell that is cancelled in the middle of a developer's profile leaves a lock of pyenv, for which later ones wait.
+      commandsEnv: 'SHELL=/usr/bin/true',
       deviceClass: 'server',
       paths: `data=${root}`,
       labels: nodeId === 'attic' ? 'big' : 'small',
