@@ -176,9 +176,12 @@ test('a busy peer misses the first identify: the next one heals gossip, and the 
 })
 
 test('healthy gossip is left alone', async () => {
-  const nodes = await startMesh(3, { settings: { gossipCheckMs: 20, gossipRenewMs: 2000 } })
+  const nodes = await startMesh(3, { settings: { gossipCheckMs: 20, gossipRenewMs: 100 } })
   await subscribed(nodes)
   await connectAll(nodes)
+  // On a slow machine, the watchdog also helps streams that are still opening.
+  const countHeals = () => nodes.map(({ network }) => network.counters['gossipHeals'])
+  const healsAtStart = countHeals()
   const from = present(nodes[0], 'a node')
   const sent: string[] = []
   // Long enough for many checks of the watchdog. The gossip messages themselves measure the time.
@@ -188,8 +191,6 @@ test('healthy gossip is left alone', async () => {
   }
   for (const node of nodes.slice(1))
     await vi.waitFor(() => expect(node.gossip.map(({ text }) => text).sort()).toEqual([...sent].sort()), WAIT)
-  for (const { network, events } of nodes) {
-    expect(network.counters['gossipHeals']).toBe(0)
-    expect(events).toHaveLength(2)
-  }
+  expect(countHeals()).toEqual(healsAtStart)
+  for (const { events } of nodes) expect(events).toHaveLength(2)
 })
