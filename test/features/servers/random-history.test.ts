@@ -154,10 +154,15 @@ class History {
   }
 }
 
-it.each(seeds)('seed %i: a server never finds older data, and finds each edit', async (seed) => {
-  const history = new History(seed)
-  // Version 0.5 gave a second server with the same name a random key.
-  await history.start(seed % 2 === 0 ? 'f'.repeat(32) : undefined)
-  for (let step = 0; step < STEPS; step++) await history.step()
-  await history.start()
-})
+const hasGit = spawnSync('git', ['--version']).status === 0
+
+it.runIf(hasGit).each(seeds)(
+  'seed %i: a server never finds older data, and finds each edit',
+  async (seed) => {
+    const history = new History(seed)
+    // Version 0.5 gave a second server with the same name a random key.
+    await history.start(seed % 2 === 0 ? 'f'.repeat(32) : undefined)
+    for (let step = 0; step < STEPS; step++) await history.step()
+    await history.start()
+  },
+)
