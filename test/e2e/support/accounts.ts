@@ -18,7 +18,13 @@ export class TestAccount {
 
   /** The variables of a login. */
   get env(): Readonly<Record<string, string>> {
-    return { HOME: this.home, USER: this.name, NODE_COMPILE_CACHE: join(this.home, '.cache') }
+    return {
+      HOME: this.home,
+      USER: this.name,
+      NODE_COMPILE_CACHE: join(this.home, '.cache'),
+      // `npm run` passes on the cache of the account that runs the tests.
+      npm_config_cache: join(this.home, '.npm'),
+    }
   }
 
   /** Runs a line of a shell, and returns its output. */
