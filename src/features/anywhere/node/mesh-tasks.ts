@@ -49,6 +49,8 @@ const LOCATE = peerRequest('tasks.locate', {
 })
 
 const ASK_AGAIN_MS = 1000
+/** One wait for the whole time would be in vain if the request or its answer was lost with a connection. */
+const TIMEOUT_GROWTH = 4
 
 interface Holder {
   readonly peer: PeerId
@@ -170,10 +172,10 @@ export class MeshTaskLookup {
   async retryWhileBusy<Answer>(attempt: (timeoutMs: number) => Promise<Answer>): Promise<Answer> {
     const { scheduler } = this.host
     const until = scheduler.now() + LIMITS.taskSlowAnswerMsMax
-    for (let timeoutMs: number = LIMITS.taskSearchTimeoutMs; ; timeoutMs = until - scheduler.now()) {
+    for (let timeoutMs: number = LIMITS.taskSearchTimeoutMs; ; timeoutMs *= TIMEOUT_GROWTH) {
       const { lateAnswers } = this
       try {
-        return await attempt(timeoutMs)
+        return await attempt(Math.min(timeoutMs, until - scheduler.now()))
       } catch (thrown) {
         const isUnanswered = isErrorWithCode(thrown, 'task.submitter_away', 'task.not_found')
         if (!isUnanswered || this.lateAnswers === lateAnswers) throw thrown
