@@ -1,6 +1,6 @@
 /** mutations: deliberate bugs, and the command that shows which checker finds each. */
 import type { Mutation } from './mutation.ts'
-import { findSeedInProcess, listCases, runMutations } from './run-mutations.ts'
+import { findFailingSeed, listCases, runMutations } from './run-mutations.ts'
 import { readSeeds, writeSeeds } from './seeds.ts'
 
 export interface MutationOptions {
@@ -20,7 +20,7 @@ export async function showMutations(options: MutationOptions): Promise<number> {
   const width = Math.max(...cases.map(({ mutation }) => mutation.name.length))
   const progress = isJson ? process.stderr : process.stdout
   const mutations = cases.map(({ mutation }) => ({ name: mutation.name, caughtBy: null as string | null }))
-  await runMutations(cases, findSeedInProcess, (one, caught) => {
+  await runMutations(cases, findFailingSeed, (one, caught) => {
     const { name, why } = one.mutation
     if (caught === undefined) return void progress.write(`${name.padEnd(width)}  NOT CAUGHT: ${why}\n`)
     mutations[cases.indexOf(one)] = { name, caughtBy: caught.checker }

@@ -6,6 +6,9 @@ import { execFile } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { SerialQueue } from '../../src/os/index.ts'
+import { runSeed } from '../run-seed.ts'
+import { scenarioNamed } from '../scenarios/index.ts'
 import type { Mutation } from './mutation.ts'
 import type { Caught } from './seeds.ts'
 
@@ -86,13 +89,29 @@ const PROGRAM = fileURLToPath(new URL('./find-seed.ts', import.meta.url))
 const PRELOAD = fileURLToPath(new URL('./preload.ts', import.meta.url))
 
 /** @throws when the mutation is stale, or the simulator is broken. */
-export const findSeedInProcess: FindSeed = async ({ mutation, scenario, checker = 'any' }, seeds) => {
+export const findFailingSeed: FindSeed = (run, seeds) =>
+  (run.mutation === undefined ? findUnmutatedSeed : findSeedInProcess)(run, seeds)
+
+/** A run takes every unhandled rejection of the process for its own, so only one runs at a time. */
+const unmutatedRuns = new SerialQueue()
+
+/** This process has the unmutated code already. */
+const findUnmutatedSeed: FindSeed = ({ scenario }, seeds) =>
+  unmutatedRuns.run(async () => {
+    for (const seed of seeds) {
+      const { violation } = await runSeed({ scenario: scenarioNamed(scenario), seed, isTraced: false })
+      if (violation !== undefined) return { seed, checker: violation.checker }
+    }
+    return undefined
+  })
+
+const findSeedInProcess: FindSeed = async ({ mutation, scenario, checker = 'any' }, seeds) => {
   const { stdout } = await promisify(execFile)(
     process.execPath,
     ['--import', PRELOAD, PROGRAM, scenario, checker, ...seeds.map(String)],
     { env: { ...process.env, POPULI_MUTATION: mutation }, timeout: BATCH_MS_MAX, killSignal: 'SIGKILL' },
   ).catch((failure: { killed?: boolean }) => {
-    if (failure.killed !== true || mutation === undefined) throw failure
+    if (failure.killed !== true) throw failure
     return { stdout: '' }
   })
   const [seed, by] = stdout.trim().split(' ')
