@@ -137,7 +137,7 @@ describe.skipIf(reason !== undefined)('a laptop and a desk with accounts of thei
       printf '#!/bin/sh\\nexec %s %s "$@"\\n' ${process.execPath} ${CLI} >bin/populi; chmod +x bin/populi`)
     writeFileSync(join(lab.folder, 'key.pub'), readFileSync(join(anna.home, 'key.pub')))
     await vi.waitFor(async () => expect(await sh('populi ssh desk true')).toMatchObject({ code: 0 }), PATIENT)
-    await sh(`yes | script -qec 'populi ssh --config' /dev/null
+    await sh(`echo y | script -qec 'populi ssh --config' /dev/null
       printf 'Host real\\n HostName 10.99.0.1\\n Port 2222\\n User ${service.name}\\n IdentityFile ~/key\\n StrictHostKeyChecking no\\n LogLevel ERROR\\n' >>.ssh/config`)
   })
 

@@ -135,7 +135,7 @@ test('lists and counts have the listed kinds, and a request or JSON has all', as
 })
 
 test('--all, the recap and rules take their kinds', async () => {
-  const asked = await user.type(`yes n | script -qec 'populi cancel --all' /dev/null`)
+  const asked = await user.type(`echo n | script -qec 'populi cancel --all' /dev/null`)
   expect(kindsIn(asked.out.replace(/.*left out.*/, ''))).toEqual(kindsWith('all'))
   expect(kindsIn(/left out.*/.exec(asked.out)?.[0] ?? '')).toEqual(['shell', 'server'])
   await user.does('touch "$GATE"')

@@ -81,7 +81,7 @@ beforeAll(async () => {
   writeFileSync(join(folder, 'edit.el'), EMACS)
   writeFileSync(join(folder, 'fabfile.py'), FABRIC)
   await vi.waitFor(() => sh('populi ssh desk true'), PATIENT)
-  await sh(`yes | script -qec 'populi ssh --config' /dev/null`)
+  await sh(`echo y | script -qec 'populi ssh --config' /dev/null`)
 })
 
 afterAll(async () => {
