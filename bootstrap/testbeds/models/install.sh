@@ -11,8 +11,8 @@ server() {
 }
 
 python_package() {
-  python3 -m venv "$tools/$1"
-  "$tools/$1/bin/pip" install --quiet --disable-pip-version-check --no-compile "${@:2}"
+  python3 -m venv --without-pip "$tools/$1"
+  bootstrap/testbeds/pip-install.sh "$tools/$1" "${@:2}"
 }
 
 server llama-server 'llama.cpp=9222=cpu*'

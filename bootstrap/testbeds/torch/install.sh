@@ -8,7 +8,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 prefix=$PWD/node_modules/.cache/torch
 
 [ -x "$prefix/bin/torchrun" ] ||
-  micromamba create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge pytorch-cpu=2.14.1 python=3.13 numpy=2.5.4
+  micromamba create --quiet --yes --no-pyc --prefix "$prefix" --override-channels --channel conda-forge pytorch-cpu=2.14.1 python=3.13 numpy=2.5.4
 
 if [ "${1-}" = --examples ]; then
   "$prefix/bin/python" -m pip install --quiet --disable-pip-version-check --no-compile --root-user-action ignore \
@@ -16,5 +16,5 @@ if [ "${1-}" = --examples ]; then
 fi
 
 if [ "${1-}" = --vision ] && [ ! -x "${prefix}vision/bin/torchrun" ]; then
-  micromamba create --quiet --yes --prefix "${prefix}vision" --override-channels --channel conda-forge pytorch-cpu=2.10.0 torchvision=0.25.0 python=3.13
+  micromamba create --quiet --yes --no-pyc --prefix "${prefix}vision" --override-channels --channel conda-forge pytorch-cpu=2.10.0 torchvision=0.25.0 python=3.13
 fi
