@@ -12,7 +12,13 @@ const MOCKING = [
 ]
 
 /** These files change their process, so each gets one of its own. All others share one, and load the sources once. */
-const ISOLATED = ['test/{exec,gpu,smoke}/**/*.test.ts', 'test/pins/start-and-stop.test.ts']
+const ISOLATED = [
+  'test/{exec,gpu,smoke}/**/*.test.ts',
+  'test/pins/start-and-stop.test.ts',
+  // A snapshot of the heap, and each start of a program, take as long as the process is large.
+  'test/node/submitter/task-log-reader.test.ts',
+  'test/features/files/process/modes.test.ts',
+]
 
 /** Node.js runs the sources itself, which is a tenth faster than through vite. */
 const NATIVE = { experimental: { viteModuleRunner: false, nodeLoader: false } }
@@ -24,18 +30,9 @@ const NATIVE = { experimental: { viteModuleRunner: false, nodeLoader: false } }
 const LONG = [
   // Whole nodes as processes; test/smoke shows their main job in `npm test`.
   'test/e2e/**/*.test.ts',
-  'test/node/task-options.test.ts',
-  // Whole nodes in the process of the test, for the effect of each setting.
-  'test/settings/**/*.test.ts',
-  // Real processes that crash, hang or leave children behind.
-  'test/exec/losses.test.ts',
-  'test/exec/functions/hosts.test.ts',
-  'test/exec/functions/inline.test.ts',
   // Real timeouts of seconds, with real processes and sockets.
-  'test/exec/{command-starter,ending,hanging,orphans,output}.test.ts',
   'test/node/worker/proven-executor.test.ts',
   'test/cli/{process,up-process}.test.ts',
-  'test/gpu/device-facts.test.ts',
   'test/features/forward/forwards.test.ts',
   'test/features/files/process/transfer.test.ts',
   'test/http/facade.test.ts',
@@ -61,6 +58,17 @@ const LONG = [
   'test/simulations/membership/targets.test.ts',
 ]
 
+/** Long tests that change their process. */
+const LONG_ISOLATED = [
+  // Whole nodes in the process of the test, for the effect of each option and setting.
+  'test/node/task-options.test.ts',
+  'test/settings/**/*.test.ts',
+  // Real processes that crash, hang or leave children behind, and real timeouts.
+  'test/exec/{command-starter,ending,hanging,losses,orphans,output}.test.ts',
+  'test/exec/functions/{hosts,inline}.test.ts',
+  'test/gpu/device-facts.test.ts',
+]
+
 /** Today's version in one mesh with each released one. */
 const UPGRADE = 'test/upgrade/**/*.test.ts'
 
@@ -75,19 +83,27 @@ const PROJECTS = 'test/projects/**/*.test.ts'
 
 const BUNDLE = 'bootstrap/testbeds/bundle.ts'
 
+const BUNDLED_PROCESSES = 'test/e2e/support/bundled-processes.ts'
+
 const REAL_NODES = {
   ...NATIVE,
-  setupFiles: ['test/e2e/support/in-process-cli.ts'],
+  isolate: false,
+  setupFiles: [BUNDLED_PROCESSES, 'test/e2e/support/in-process-cli.ts'],
   expect: { poll: { interval: 100 } },
 }
 
-/** Long files start first, so that both workers finish at about the same time. */
+/** Files that wait or are long start first. Short ones that only compute come last, so that no core is idle at the end. */
+const ORDER = [
+  /test\/(exec|gpu|settings|smoke)\/|task-options/,
+  /e2e\/(anywhere|folder-histories|interruptions|ray|rollout|servers)\.|net\/connections|data-folder|rolling-upgrade/,
+  /test\/(bootstrap|e2e)\//,
+  /./,
+]
+
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const isLong = ({ moduleId }: TestSpecification): boolean =>
-      /test\/(simulations|bootstrap|e2e|smoke)\//.test(moduleId)
-    const sorted = await super.sort(files)
-    return [...sorted.filter(isLong), ...sorted.filter((file) => !isLong(file))]
+    const rank = ({ moduleId }: TestSpecification): number => ORDER.findIndex((path) => path.test(moduleId))
+    return (await super.sort(files)).toSorted((one, other) => rank(one) - rank(other))
   }
 }
 
@@ -99,6 +115,8 @@ export default defineConfig({
     hookTimeout: 300_000,
     expect: { poll: { timeout: 120_000 } },
     maxWorkers: 2,
+    // With V8's small first heap, a fifth of the CPU time goes into collecting garbage.
+    execArgv: ['--min-semi-space-size=64', '--initial-old-space-size=512'],
     // Failures and a summary. `--reporter=default` lists the files too.
     reporters: ['minimal'],
     exclude: listSkippedFiles(),
@@ -127,14 +145,25 @@ export default defineConfig({
         test: {
           name: 'modules',
           include: ['test/**/*.test.ts'],
-          exclude: [...MOCKING, ...ISOLATED, ...LONG, UPGRADE, PACKAGES, PAGE, PROJECTS],
+          exclude: [...MOCKING, ...ISOLATED, ...LONG, ...LONG_ISOLATED, UPGRADE, PACKAGES, PAGE, PROJECTS],
           isolate: false,
           ...NATIVE,
         },
       },
-      { extends: true, test: { name: 'programs', include: ISOLATED, exclude: LONG, ...NATIVE } },
+      { extends: true, test: { name: 'programs', include: ISOLATED, exclude: LONG_ISOLATED, ...NATIVE } },
       { extends: true, test: { name: 'mocking', include: MOCKING } },
       { extends: true, test: { name: 'long', include: LONG, globalSetup: BUNDLE, ...REAL_NODES } },
+      {
+        extends: true,
+        test: {
+          name: 'long-programs',
+          include: LONG_ISOLATED,
+          globalSetup: BUNDLE,
+          setupFiles: [BUNDLED_PROCESSES],
+          expect: REAL_NODES.expect,
+          ...NATIVE,
+        },
+      },
       {
         extends: true,
         test: {

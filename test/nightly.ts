@@ -3,11 +3,15 @@ import { relative } from 'node:path'
 import { expect } from 'vitest'
 import { ROOT, skipsNightlyTests } from './slices.ts'
 
-/** For the importing test file. The projects that use this give each file a process of its own. */
-export const isShortRun = skipsNightlyTests(relative(ROOT, expect.getState().testPath ?? ''))
+/** For the present test file. Several files share a process, and so this module. */
+export const isShortRun = () => skipsNightlyTests(relative(ROOT, expect.getState().testPath ?? ''))
 
 /** The options of a test or suite. The tag skips it. */
-export const NIGHTLY = isShortRun ? { tags: ['nightly'] } : {}
+export const NIGHTLY = {
+  get tags() {
+    return isShortRun() ? ['nightly'] : []
+  },
+}
 
 /** Use this instead of `runIf`, whose true condition would override the tag. */
 export const nightlyIf = (canRun: boolean) => ({ ...NIGHTLY, ...(!canRun && { skip: true }) })

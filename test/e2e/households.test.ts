@@ -94,7 +94,7 @@ const runs = z.looseObject({ runs: z.array(z.looseObject({ state: z.string() }))
 const linesOf = async (path: string) =>
   (await readFile(path, 'utf8').catch(() => '')).split('\n').filter(Boolean)
 
-describe.each(isShortRun ? HOUSEHOLDS.slice(0, 1) : HOUSEHOLDS)('$title', (household) => {
+describe.each(isShortRun() ? HOUSEHOLDS.slice(0, 1) : HOUSEHOLDS)('$title', (household) => {
   let mesh: TestMesh
   let window: TestWindow | undefined
 

@@ -17,7 +17,7 @@ const STEP_MS = 600_000
 const nodes = z.array(z.looseObject({ nodeId: z.string(), version: z.string().nullish() }))
 
 /** The default stage has the oldest and the newest release that has these features. */
-const TESTED = isShortRun ? SINCE_0_2.toSpliced(1, SINCE_0_2.length - 2) : SINCE_0_2
+const TESTED = isShortRun() ? SINCE_0_2.toSpliced(1, SINCE_0_2.length - 2) : SINCE_0_2
 
 describe.each(TESTED)('a leader of version $version, and a node of today’s', (release) => {
   let released: ReleasedMachines

@@ -45,7 +45,7 @@ const rulesShape = z.looseObject({
 })
 
 /** The default stage has the oldest and the newest writer of these formats. */
-const TESTED = isShortRun ? SINCE_0_2.toSpliced(1, SINCE_0_2.length - 2) : SINCE_0_2
+const TESTED = isShortRun() ? SINCE_0_2.toSpliced(1, SINCE_0_2.length - 2) : SINCE_0_2
 
 describe.each(TESTED)('what version $version has stored, after SIGKILL and an upgrade', (release) => {
   const phone = new Receiver()

@@ -9,7 +9,7 @@ import { isShortRun } from '../nightly.ts'
 import type { Machine } from './support/machine.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
 
-const TESTED = isShortRun ? SINCE_0_3.slice(0, 1) : SINCE_0_3
+const TESTED = isShortRun() ? SINCE_0_3.slice(0, 1) : SINCE_0_3
 
 describe.each(TESTED)('3 real nodes: a laptop, its keeper and a worker of version $version', (release) => {
   let released: ReleasedMachines

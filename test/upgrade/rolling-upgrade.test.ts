@@ -10,7 +10,7 @@ import { ReleasedMachines, TODAY } from './support/released-machines.ts'
 
 const STEP_MS = 600_000
 
-describe.each(isShortRun ? RELEASES.slice(-1) : RELEASES)(
+describe.each(isShortRun() ? RELEASES.slice(-1) : RELEASES)(
   '3 real nodes of version $version, upgraded one after the other',
   (release) => {
     let released: ReleasedMachines

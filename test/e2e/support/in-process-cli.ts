@@ -1,5 +1,5 @@
 /**
- * Runs the commands that only talk to a running node inside the test's process, which saves a third of a second each. A test whose subject is
+ * Runs the commands that only talk to a running node, and a plain `init` or `join`, inside the test's process, which saves a third of a second each. A test whose subject is
  * the process, with its pipes, signals or terminal, calls `DemoNode.start`.
  */
 import { Readable } from 'node:stream'
@@ -12,19 +12,23 @@ import { FEATURES } from '../../../src/features/index.ts'
 import { createControlClient } from '../../../src/node/control/index.ts'
 
 const CLIENT_COMMANDS =
-  `admin artifacts audit cancel cp drain events exec explain files gpus guests invite leases logs models nodes
+  `admin artifacts audit best cancel cp diff drain events exec explain files gpus guests invite leases logs models nodes
   reactions reload retry run schedule secret status submit task tasks wait`.split(/\s+/)
 
 const { account, interfaces, hasBattery, now, pause } = createProcessIo()
 
+const loadNode = () => import('../../../src/node/index.ts')
+
 const deps: Partial<CliDeps> = {
   version: manifest.version,
   connect: createControlClient,
+  init: async (options) => (await loadNode()).initNode(options, FEATURES),
+  join: async (options) => (await loadNode()).joinNode(options, FEATURES),
   readMembership: async (dataDir) =>
     (await import('../../../src/node/identity/index.ts')).readMembership(dataDir),
 }
 
-async function call({ dataDir, args, cwd = process.cwd(), env }: CliCall): Promise<CliResult> {
+async function call({ dataDir, args, input, cwd = process.cwd(), env }: CliCall): Promise<CliResult> {
   const [out, err]: [Buffer[], Buffer[]] = [[], []]
   const sink = (chunks: Buffer[]) => ({
     isTerminal: false,
@@ -36,7 +40,7 @@ async function call({ dataDir, args, cwd = process.cwd(), env }: CliCall): Promi
     cwd,
     account,
     commandLine: () => undefined,
-    stdin: Readable.from([]),
+    stdin: Readable.from(input === '' ? [] : [Buffer.from(input)]),
     passedInput: async () => forwardStdinAsStream(Readable.from([])),
     hasUnreadInput: async () => false,
     isStdinTerminal: false,
@@ -62,7 +66,11 @@ async function call({ dataDir, args, cwd = process.cwd(), env }: CliCall): Promi
 
 DemoNode.callInProcess = (asked) => {
   const { args, input, env } = asked
-  // The time zone belongs to the process.
-  const needsProcess = input !== '' || env['TZ'] !== process.env['TZ']
-  return CLIENT_COMMANDS.includes(args[0] ?? '') && !needsProcess ? call(asked) : undefined
+  const differs = (names: RegExp) =>
+    Object.keys(env).some((name) => names.test(name) && env[name] !== process.env[name])
+  const isClient = CLIENT_COMMANDS.includes(args[0] ?? '') && input === ''
+  // `init` and `join` read these settings from the environment of the process.
+  const isEnrolment =
+    /^(init|join -) --node-id \S+$/.test(args.join(' ')) && !differs(/PEER|PROXY|LABELS|ROLE/i)
+  return (isClient || isEnrolment) && !differs(/^TZ$/) ? call(asked) : undefined
 }

@@ -31,6 +31,9 @@ export interface Ran {
 
 const FORMED_WITHIN_MS = 240_000
 
+/** Each node asks a login shell for its `PATH`. With bash, that would run the developer's version managers. */
+export const PLAIN_LOGIN = { POPULI_COMMANDS_ENV: 'SHELL=/bin/sh' }
+
 type Environment = Readonly<Record<string, string>>
 
 export class TestMesh {
@@ -56,7 +59,10 @@ export class TestMesh {
     const folder = await mkdtemp(join(tmpdir(), 'populi-e2e-'))
     const mesh = new TestMesh(
       folder,
-      names.map((name) => new DemoNode(folder, name, typeof env === 'function' ? env(name) : env)),
+      names.map(
+        (name) =>
+          new DemoNode(folder, name, { ...PLAIN_LOGIN, ...(typeof env === 'function' ? env(name) : env) }),
+      ),
     )
     const [founder, ...others] = mesh.nodes
     if (founder === undefined) throw new RangeError('a mesh has a founder')

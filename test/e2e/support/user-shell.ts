@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { expect } from 'vitest'
-import { CLI, type DemoNode } from '../../../bootstrap/testbeds/demo-node.ts'
+import { CLI, DemoNode } from '../../../bootstrap/testbeds/demo-node.ts'
 
 const TODAY = CLI
 const GIT_USER = {
@@ -15,11 +15,16 @@ const GIT_USER = {
   GIT_COMMITTER_EMAIL: 'a@a',
 }
 
+/** One command, in which a shell would expand nothing. */
+const PLAIN_COMMAND = /^populi(?: [\w./:=,@%+-]+| '[^']*')+$/
+
 export class UserShell {
   readonly folder: string
+  private readonly dataDir: string
   private readonly env: NodeJS.ProcessEnv
 
   constructor(node: DemoNode, env: Readonly<Record<string, string>> = {}) {
+    this.dataDir = node.dataDir
     const root = dirname(node.dataDir)
     const own = mkdtempSync(join(root, 'user-'))
     const bin = join(own, 'bin')
@@ -34,6 +39,11 @@ export class UserShell {
 
   /** Stops at the first command that fails. */
   async type(script: string): Promise<{ code: number; out: string; err: string }> {
+    const words = PLAIN_COMMAND.test(script) ? (script.match(/'[^']*'|\S+/g) ?? []) : []
+    const args = words.slice(1).map((word) => word.replaceAll("'", ''))
+    const { dataDir, folder: cwd, env } = this
+    const result = await DemoNode.callInProcess?.({ dataDir, args, input: '', cwd, env })
+    if (result !== undefined) return { ...result, code: Number(result.code), out: result.out.trimEnd() }
     const child = spawn('bash', ['-ec', `set -o pipefail; ${script}`], {
       cwd: this.folder,
       env: this.env,

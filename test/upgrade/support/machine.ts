@@ -10,7 +10,7 @@ import { expect, inject, vi } from 'vitest'
 import { z } from 'zod'
 import { DemoNode, type Status, statusShape } from '../../../bootstrap/testbeds/demo-node.ts'
 import { untilTask } from '../../e2e/support/conditions.ts'
-import { taskShape } from '../../e2e/support/mesh.ts'
+import { PLAIN_LOGIN, taskShape } from '../../e2e/support/mesh.ts'
 
 /** Each poll starts a process, which takes a third of a second of processor time. */
 export const PATIENT = { timeout: 60_000, interval: 500 }
@@ -52,7 +52,7 @@ export class Machine extends DemoNode {
   ) {
     // The released program lies in another folder in each run, so its compiled code must not go into the cache of this repository.
     const env = { POPULI_LEASE_TTL_MS: LEASE_TTL_MS, NODE_COMPILE_CACHE: inject('released').compileCache }
-    super(folder, name, { ...env, ...more }, { peer: peerPort, facade: 0 })
+    super(folder, name, { ...PLAIN_LOGIN, ...env, ...more }, { peer: peerPort, facade: 0 })
     this.program = program
   }
 
