@@ -120,9 +120,12 @@ export class ResourceReservations {
   /** Queues the offer. Resolves when it is ready or times out; returns `undefined` if `take` can be called at once. */
   wait(record: OfferRecord): Promise<void> | undefined {
     const ticket = this.ticketOf(record)
+    if (ticket === undefined) return undefined
+    const isReady = this.line.position(this.available, ticket).ready.has(ticket)
+    // The driver is asked before `take`, and a claim that arrives meanwhile must not pass the offer.
+    if (ticket.gpus && isReady) ticket.isCalled = true
     // A task with GPUs waits at its submitter, where another machine can take it.
-    if (ticket === undefined || ticket.gpus || this.line.position(this.available, ticket).ready.has(ticket))
-      return undefined
+    if (ticket.gpus || isReady) return undefined
     const { promise, resolve } = Promise.withResolvers<void>()
     const end = (): void => {
       stopTimer()

@@ -81,6 +81,17 @@ test.each([
   },
 )
 
+test('a task keeps its place while its worker asks the driver, and the next one is submitted', async () => {
+  await start({ desk: [300], notebook: [] })
+  Object.assign(mesh.get('desk').gpus, {
+    renewFor: () => new Promise<void>((resolve) => mesh.time.after(400, resolve)),
+  })
+  const first = submit('notebook', 1000)
+  await mesh.time.run(200)
+  submit('notebook', 1000)
+  expect(await countOvertakers(first)).toBe(0)
+})
+
 test('an array keeps its priority when several GPUs become free at once', async () => {
   await start({ desk: [300, 300, 300], notebook: [] })
   mesh.net.setLatency(mesh.get('desk').peer, mesh.get('notebook').peer, 30)
