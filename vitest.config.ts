@@ -83,13 +83,11 @@ const PROJECTS = 'test/projects/**/*.test.ts'
 
 const BUNDLE = 'bootstrap/testbeds/bundle.ts'
 
-const BUNDLED_PROCESSES = 'test/e2e/support/bundled-processes.ts'
-
 const REAL_NODES = {
   ...NATIVE,
   isolate: false,
-  setupFiles: [BUNDLED_PROCESSES, 'test/e2e/support/in-process-cli.ts'],
-  expect: { poll: { interval: 100 } },
+  setupFiles: ['test/e2e/support/in-process-cli.ts'],
+  expect: { poll: { interval: 200 } },
 }
 
 /** Files that wait or are long start first. Short ones that only compute come last, so that no core is idle at the end. */
@@ -159,7 +157,7 @@ export default defineConfig({
           name: 'long-programs',
           include: LONG_ISOLATED,
           globalSetup: BUNDLE,
-          setupFiles: [BUNDLED_PROCESSES],
+          setupFiles: ['test/e2e/support/bundled-processes.ts'],
           expect: REAL_NODES.expect,
           ...NATIVE,
         },

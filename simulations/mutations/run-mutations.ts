@@ -86,6 +86,8 @@ function* listBatches({
 }
 
 const PROGRAM = fileURLToPath(new URL('./find-seed.ts', import.meta.url))
+/** A run is short, and would spend a tenth of its time on growing the heap. */
+const LARGE_HEAP = ['--min-semi-space-size=64', '--initial-old-space-size=512']
 const PRELOAD = fileURLToPath(new URL('./preload.ts', import.meta.url))
 
 /** @throws when the mutation is stale, or the simulator is broken. */
@@ -108,7 +110,7 @@ const findUnmutatedSeed: FindSeed = ({ scenario }, seeds) =>
 const findSeedInProcess: FindSeed = async ({ mutation, scenario, checker = 'any' }, seeds) => {
   const { stdout } = await promisify(execFile)(
     process.execPath,
-    ['--import', PRELOAD, PROGRAM, scenario, checker, ...seeds.map(String)],
+    [...LARGE_HEAP, '--import', PRELOAD, PROGRAM, scenario, checker, ...seeds.map(String)],
     { env: { ...process.env, POPULI_MUTATION: mutation }, timeout: BATCH_MS_MAX, killSignal: 'SIGKILL' },
   ).catch((failure: { killed?: boolean }) => {
     if (failure.killed !== true) throw failure

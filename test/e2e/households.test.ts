@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import type { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
 import { isShortRun } from '../nightly.ts'
-import { TestMesh, taskShape } from './support/mesh.ts'
+import { OWN_LOGIN, TestMesh, taskShape } from './support/mesh.ts'
 import { isInstalled, TestWindow } from './support/window.ts'
 
 const TTL_MS = 4000
@@ -101,6 +101,7 @@ describe.each(isShortRun() ? HOUSEHOLDS.slice(0, 1) : HOUSEHOLDS)('$title', (hou
   beforeAll(async () => {
     const { machines, voters } = household
     const environmentOf = (name: string) => ({
+      ...OWN_LOGIN,
       POPULI_LEASE_TTL_MS: `${TTL_MS}`,
       VOX_MESH_DEVICE_CLASS: name.startsWith('laptop') ? 'laptop' : 'desktop',
       ...(voters.length > 1 && { POPULI_VOTER: voters.includes(name) ? 'auto' : 'never' }),

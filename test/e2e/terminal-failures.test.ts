@@ -5,7 +5,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } fr
 import { z } from 'zod'
 import type { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
 import { untilTerminated } from './support/conditions.ts'
-import { TestMesh } from './support/mesh.ts'
+import { OWN_LOGIN, TestMesh } from './support/mesh.ts'
 import { IN_ORDER, isInstalled, TestWindow } from './support/window.ts'
 
 /** Does what editors do to a window, and stays. */
@@ -25,6 +25,7 @@ describe.skipIf(!isInstalled('tmux'))('2 machines, a shell from desk on attic', 
   beforeAll(async () => {
     // A machine that was told by variables to lend itself does not obey `populi lend off`.
     mesh = await TestMesh.form(['desk', 'attic'], {
+      ...OWN_LOGIN,
       VOX_ORCHESTRATOR_MESH_REMOTE_EXECUTE_EXPERIMENTAL: '',
       VOX_ORCHESTRATOR_MESH_REMOTE_LEASE_GATING_ENABLED: '',
     })

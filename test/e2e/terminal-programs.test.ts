@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { z } from 'zod'
-import { TestMesh } from './support/mesh.ts'
+import { OWN_LOGIN, TestMesh } from './support/mesh.ts'
 import { IN_ORDER, isInstalled, TestWindow } from './support/window.ts'
 
 const run = promisify(execFile)
@@ -98,7 +98,7 @@ const SESSIONS: readonly (readonly [
 let mesh: TestMesh
 
 beforeAll(async () => {
-  mesh = await TestMesh.form(['desk', 'attic'])
+  mesh = await TestMesh.form(['desk', 'attic'], OWN_LOGIN)
 })
 
 afterAll(() => mesh?.end())

@@ -7,7 +7,7 @@ import type { DemoNode } from '../../../bootstrap/testbeds/demo-node.ts'
 /**
  * The timeout only decides when a hanging test is reported, because a node takes up to a minute to start on a busy machine.
  */
-export const PATIENT = { timeout: 120_000, interval: 100 }
+export const PATIENT = { timeout: 120_000, interval: 200 }
 
 async function untilEach(
   nodes: readonly DemoNode[],

@@ -1,6 +1,6 @@
 /**
- * Runs the commands that only talk to a running node, and a plain `init` or `join`, inside the test's process, which saves a third of a second each. A test whose subject is
- * the process, with its pipes, signals or terminal, calls `DemoNode.start`.
+ * Runs the commands that only talk to a running node, and a plain `init` or `join`, inside the test's process, which saves a third of a
+ * second each. A test whose subject is the process, with its pipes, signals or terminal, calls `DemoNode.start`.
  */
 import { Readable } from 'node:stream'
 import { type CliCall, type CliResult, DemoNode } from '../../../bootstrap/testbeds/demo-node.ts'
@@ -10,6 +10,7 @@ import { createProcessIo } from '../../../src/cli/io.ts'
 import { forwardStdinAsStream } from '../../../src/cli/stdin-forwarder.ts'
 import { FEATURES } from '../../../src/features/index.ts'
 import { createControlClient } from '../../../src/node/control/index.ts'
+import './bundled-processes.ts'
 
 const CLIENT_COMMANDS =
   `admin artifacts audit best cancel cp diff drain events exec explain files gpus guests invite leases logs models nodes

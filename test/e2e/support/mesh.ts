@@ -33,6 +33,8 @@ const FORMED_WITHIN_MS = 240_000
 
 /** Each node asks a login shell for its `PATH`. With bash, that would run the developer's version managers. */
 export const PLAIN_LOGIN = { POPULI_COMMANDS_ENV: 'SHELL=/bin/sh' }
+/** For tests of the account's own shell. */
+export const OWN_LOGIN = { POPULI_COMMANDS_ENV: '' }
 
 type Environment = Readonly<Record<string, string>>
 
