@@ -113,7 +113,7 @@ export default defineConfig({
     hookTimeout: 300_000,
     expect: { poll: { timeout: 120_000 } },
     maxWorkers: 2,
-    // With V8's small first heap, a fifth of the CPU time goes into collecting garbage.
+    // A larger initial heap saves garbage collections while the sources load.
     execArgv: ['--min-semi-space-size=64', '--initial-old-space-size=512'],
     // Failures and a summary. `--reporter=default` lists the files too.
     reporters: ['minimal'],

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Usage: pip-install.sh ENVIRONMENT ARGUMENT... Installs Python packages with uv, which needs a tenth of the CPU time of pip.
+# Usage: pip-install.sh ENVIRONMENT ARGUMENT... Installs Python packages with uv, which needs much less CPU time than pip.
 set -euo pipefail
 uv=$(dirname "${BASH_SOURCE[0]}")/../../node_modules/.cache/uv
 

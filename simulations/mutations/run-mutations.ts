@@ -86,7 +86,7 @@ function* listBatches({
 }
 
 const PROGRAM = fileURLToPath(new URL('./find-seed.ts', import.meta.url))
-/** A run is short, and would spend a tenth of its time on growing the heap. */
+/** A larger initial heap saves garbage collections in a short run. */
 const LARGE_HEAP = ['--min-semi-space-size=64', '--initial-old-space-size=512']
 const PRELOAD = fileURLToPath(new URL('./preload.ts', import.meta.url))
 

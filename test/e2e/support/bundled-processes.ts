@@ -1,4 +1,4 @@
-/** A node or a guardian client in the test's process starts its helper processes from the bundle, which takes a third of the CPU time. */
+/** A node or a guardian client in the test's process starts its helper processes from the bundle, which loads faster. */
 import childProcess from 'node:child_process'
 import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
