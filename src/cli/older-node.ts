@@ -19,7 +19,7 @@ export async function isOlderNode(cli: Cli, than: NonNullable<TaskOption['since'
   const { role, version } = await status
   return (
     role === undefined ||
-    ['0.2', '0.3', '0.4', '0.5'].some((old) => old < than && version.startsWith(`${old}.`))
+    ['0.2', '0.3', '0.4', '0.5', '0.6'].some((old) => old < than && version.startsWith(`${old}.`))
   )
 }
 
@@ -38,7 +38,7 @@ export async function checkNodeSupportsOptions(
 /** @throws CodedError `control.older_node` */
 export async function checkNodeSupportsRequest(cli: Cli, request: Partial<RunRequest>): Promise<void> {
   const used = findUsedOptions(cli.taskOptions, request)
-  for (const version of ['0.2', '0.3', '0.4', '0.5', '0.6'] as const) {
+  for (const version of ['0.2', '0.3', '0.4', '0.5', '0.6', '0.7'] as const) {
     const flags = used
       .filter(({ since }) => since === version)
       .map((one) => [one.usedAs ?? `--${optionName(one)}`, true])

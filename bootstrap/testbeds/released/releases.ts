@@ -14,6 +14,7 @@ export const RELEASES: readonly Release[] = [
   { version: '0.3.0', commit: 'b1bee8bb67212e4d41a291f890433096edda4380' },
   { version: '0.4.0', commit: 'df3f8463f30a8a4f6647594b0669bd0994fdc705' },
   { version: '0.5.0', commit: '4473f9cfd9da0b93659ef97a54fdc87ef32f2205' },
+  { version: '0.6.0', commit: 'c8ddb0f35785f31317b380100a15ce6814acac6e' },
 ]
 
 /** Version 0.1 has no features, no own keys and no expulsions, and stores neither schedules nor files nor the state of rules. */
@@ -29,3 +30,7 @@ export const SINCE_0_4 = SINCE_0_3.filter(({ version }) => !version.startsWith('
 
 /** Version 0.5 stores the inputs of past runs, and keeps a server's data on its worker. */
 export const SINCE_0_5 = SINCE_0_4.filter(({ version }) => !version.startsWith('0.4.'))
+
+/** Version 0.6 stores copy records, environments, data sets and displaced files, and has one queue for all GPUs. */
+export const BEFORE_0_6 = RELEASES.filter(({ version }) => /^0\.[1-5]\./.test(version))
+export const SINCE_0_6 = RELEASES.filter((release) => !BEFORE_0_6.includes(release))

@@ -28,7 +28,7 @@ export interface TaskOption {
   readonly includesFiles?: true | 'paths'
   readonly isDroppedByRetry?: true
   /** The minimum version that the local node must run to understand this option. */
-  readonly since?: '0.2' | '0.3' | '0.4' | '0.5' | '0.6'
+  readonly since?: '0.2' | '0.3' | '0.4' | '0.5' | '0.6' | '0.7'
   /** The protocol feature that the leader, or a machine that takes over the task, must support. Without it the field would be dropped. */
   readonly needs?: ProtocolFeature
   /** If set, `since` and `needs` apply only to the values for which this returns true. */
