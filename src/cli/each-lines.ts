@@ -2,7 +2,7 @@
 
 import { createReadStream } from 'node:fs'
 import { CodedError, checkLimit, invalidInput, LIMITS, limitExceeded } from '../base/index.ts'
-import { decodeText } from '../node/text-files/index.ts'
+import { decodeText, splitLines } from '../node/text-files/index.ts'
 import type { CliIo } from './io.ts'
 import { absolutePath } from './io.ts'
 
@@ -59,7 +59,7 @@ function linesOf(name: string, bytes: Buffer): readonly string[] {
     bytes.at(-1) === 0 &&
     bytes.length > 1 &&
     !/^(\xff\xfe|\xfe\xff)|(\0[\r\n]\0)$/.test(bytes.toString('latin1'))
-  if (!isNulSeparated) return decodeText(name, bytes).split(/\r\n?|\n/)
+  if (!isNulSeparated) return splitLines(decodeText(name, bytes))
   const parts = bytes.toString('latin1').split('\0')
   return parts.map((part) => decodeText(name, Buffer.from(part, 'latin1')))
 }

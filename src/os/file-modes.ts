@@ -2,6 +2,7 @@
 import { chmodSync, linkSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { CodedError, tryOrUndefined } from '../base/index.ts'
+import { onOffKind, parseValueOrThrow } from '../base/values/index.ts'
 
 /** How a file system says that it has no hard links or sockets. */
 export const UNSUPPORTED_CODES = ['EPERM', 'ENOSYS', 'ENOTSUP', 'EOPNOTSUPP']
@@ -41,6 +42,7 @@ export function isOpenByConsent(folder: string): boolean {
   if (!ignoresModes(folder)) return false
   if (lacksHardLinks(folder))
     throw new CodedError('store.wrong_file_system', { path: folder, feature: 'hard links' })
-  if (/^(1|true|yes|on)$/i.test(process.env['POPULI_TRUST_VOLUME'] ?? '')) return true
+  const consent = process.env['POPULI_TRUST_VOLUME']?.trim() || 'off'
+  if (parseValueOrThrow(onOffKind, 'POPULI_TRUST_VOLUME', consent)) return true
   throw new CodedError('store.ignores_modes', { path: folder })
 }

@@ -12,6 +12,7 @@ import re
 import sys
 import sysconfig
 from collections.abc import Callable, Iterator
+from importlib.util import decode_source
 from pathlib import Path, PurePath
 from types import CodeType, FunctionType, ModuleType
 from typing import Any
@@ -241,7 +242,7 @@ class Differences:
     def _read_module(self, name: str, names: dict[str, Any]) -> None:
         if is_script(names) or not _is_own(names.get("__file__"), self._roots):
             return
-        source = Path(names["__file__"]).read_text("utf-8-sig", "replace")
+        source = decode_source(Path(names["__file__"]).read_bytes())
         tree = ast.parse(source)
         if _is_outdated(names, tree):
             self._warn(

@@ -207,6 +207,12 @@ export const FILE_TRANSFER_ERRORS = {
     4,
     'correct that on {node}, or name the file in `.populiignore` so that it is not uploaded',
   ),
+  'files.linked_ignore_file': entry(
+    '{path} is a link, and a result could change the file to which it leads',
+    400,
+    2,
+    'replace the link with a copy of that file',
+  ),
   'files.no_folder': entry(
     '{path} cannot be uploaded: {reason}',
     404,

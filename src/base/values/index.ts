@@ -39,7 +39,6 @@ export {
 export {
   defineSetting,
   parseLegacyNumber,
-  parseLegacyOffSwitch,
   parseLegacyText,
   parseLegacyTrimmedNumber,
   type Setting,

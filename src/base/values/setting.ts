@@ -18,6 +18,8 @@ export interface Setting<Value> {
   readonly environmentClamp?: readonly [min: number, max: number]
   /** Parses a legacy `VOX_…` variable of this setting. Returns `undefined` for a value that the legacy server would have ignored. */
   readonly older?: (raw: string) => string | undefined
+  /** The legacy variable of this switch cannot turn it on. Legacy clients need it on, and must not undo `populi.toml`. */
+  readonly olderOnlyTurnsOff?: true
 }
 
 /** Settings, keyed by their names in code. */
@@ -44,7 +46,3 @@ export const parseLegacyNumber = (raw: string): string | undefined =>
 export const parseLegacyTrimmedNumber = (raw: string): string | undefined => parseLegacyNumber(raw.trim())
 
 export const parseLegacyText = (raw: string): string => raw
-
-/** Maps `0` or `false` in a legacy variable to `off`. Other values are ignored, because some switches had other defaults in the legacy server. */
-export const parseLegacyOffSwitch = (raw: string): string | undefined =>
-  /^(0|false)$/i.test(raw.trim()) ? 'off' : undefined

@@ -11,7 +11,6 @@ import {
   listenAddressKind,
   onOffKind,
   parseLegacyNumber,
-  parseLegacyOffSwitch,
   parseLegacyText,
   parseLegacyTrimmedNumber,
   textKind,
@@ -60,7 +59,7 @@ export const FACADE_SETTINGS = {
     flag: 'facade-join',
     kind: onOffKind,
     default: true,
-    older: parseLegacyOffSwitch,
+    olderOnlyTurnsOff: true,
     doc: 'Whether legacy clients may join and send heartbeats here. Machines with an invite can join either way.',
   }),
   facadeOtherAccounts: defineSetting<boolean | undefined>({

@@ -52,15 +52,22 @@ function find(setting: Setting<unknown>, flag: unknown, layers: ConfigLayers): F
     const raw = layers.env[name]
     // Treat an empty variable as unset, because that is how shells and unit files often clear one.
     if (raw === undefined || raw.trim() === '') continue
-    const older = name.startsWith('VOX_') ? setting.older : undefined
-    const understood = older === undefined ? raw : older(raw)
-    if (understood === undefined) continue
-    const given = clamped(understood, setting.environmentClamp)
-    if (older !== undefined && setting.kind.read(given) instanceof Refused) continue
-    return { given, source: `environment ${name}` }
+    if (isLegacy(name) && setting.olderOnlyTurnsOff && setting.kind.read(raw) === true) continue
+    const given = readVariable(setting, name, raw)
+    if (given !== undefined) return { given, source: `environment ${name}` }
   }
   const given = layers.file.get(setting.key)
   return given === undefined ? undefined : { given, source: layers.filePath }
+}
+
+const isLegacy = (variable: string): boolean => variable.startsWith('VOX_')
+
+/** @returns `undefined` for a value of a legacy variable that the legacy server ignored too. */
+export function readVariable(setting: Setting<unknown>, name: string, raw: string): string | undefined {
+  if (!isLegacy(name) || setting.older === undefined) return clamped(raw, setting.environmentClamp)
+  const understood = setting.older(raw)
+  const given = understood && clamped(understood, setting.environmentClamp)
+  return setting.kind.read(given) instanceof Refused ? undefined : given
 }
 
 function clamped(raw: string, range: readonly [number, number] | undefined): string {

@@ -17,7 +17,6 @@ import {
   mapValueKind,
   nameKind,
   onOffKind,
-  parseLegacyOffSwitch,
   parseLegacyTrimmedNumber,
   Refused,
   type Settings,
@@ -216,7 +215,7 @@ export const SETTINGS = {
     flag: 'mesh-enabled',
     kind: onOffKind,
     default: true,
-    older: parseLegacyOffSwitch,
+    olderOnlyTurnsOff: true,
     doc: 'If this is off, the node neither connects to other machines nor listens for them. `populi switch mesh off` does the same at once.',
   }),
   lend: defineSetting({

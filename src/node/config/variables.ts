@@ -2,6 +2,7 @@
 
 import type { Logger } from '../../base/index.ts'
 import { findClosestWord, PATH_VARIABLE_PREFIX, type SettingsContributor } from '../../base/values/index.ts'
+import { readVariable } from './read-setting.ts'
 import { allSettings } from './settings.ts'
 
 /** Obsolete environment variables of the legacy orchestrator, each with a description of what replaces it. */
@@ -64,7 +65,9 @@ const OTHER_VARIABLES: readonly string[] = [
   'POPULI_TASK_ID',
 ]
 
-/** Warns about each variable that is set but has no effect: obsolete variables and unknown `POPULI_*` names. */
+const SHOWN_VALUE_CHARS_MAX = 20
+
+/** Warns about each variable that is set but has no effect: obsolete variables, ignored values and unknown `POPULI_*` names. */
 export function warnAboutUnusedVariables(
   env: Readonly<Record<string, string | undefined>>,
   logger: Logger,
@@ -73,7 +76,19 @@ export function warnAboutUnusedVariables(
   const isSet = (name: string): boolean => (env[name] ?? '').trim() !== ''
   for (const [variable, instead] of Object.entries(OBSOLETE_ENV_VARIABLES))
     if (isSet(variable)) logger.warn({ variable, instead }, 'this variable has no effect any more')
-  const settings = Object.values(allSettings(features)).flatMap((setting) => setting.env)
+  const all = Object.values(allSettings(features))
+  for (const setting of all)
+    for (const variable of setting.env.filter(isSet)) {
+      const raw = env[variable] ?? ''
+      if (readVariable(setting, variable, raw) !== undefined) continue
+      // A key that was pasted in the wrong place can be a private one.
+      const value = raw.length > SHOWN_VALUE_CHARS_MAX ? 'its value' : `"${raw}"`
+      logger.warn(
+        { variable },
+        `${variable} is ignored, because ${value} is not valid there; set ${setting.key} instead`,
+      )
+    }
+  const settings = all.flatMap((setting) => setting.env)
   const known = new Set([
     ...settings,
     ...OTHER_VARIABLES,

@@ -41,9 +41,17 @@ export function readTextFile(path: string, bytesMax: number): string {
 export function decodeText(path: string, bytes: Uint8Array): string {
   const encoding = UTF_16_MARKS.find(([, first, second]) => first === bytes[0] && second === bytes[1])?.[0]
   const text = decoded(encoding ?? 'utf-8', bytes)
-  if (text !== undefined && !text.includes('\0')) return text
+  const isMixed = encoding === 'utf-16le' && endsWithAsciiLine(bytes)
+  if (text !== undefined && !text.includes('\0') && !isMixed) return text
   throw new CodedError('input.not_text', { path, why: flawOf(bytes, encoding !== undefined, text) })
 }
+
+/** Splits at LF, CRLF and CR. Files that were joined with `cat` can have a byte-order mark at the start of any line. */
+export const splitLines = (text: string): string[] => text.replace(/^\uFEFF/gm, '').split(/\r\n?|\n/)
+
+/** What a shell appends to a file in UTF-16 would decode as Chinese characters. */
+const endsWithAsciiLine = (bytes: Uint8Array): boolean =>
+  /[ -~]{2}\r?\n$/.test(String.fromCharCode(...bytes.subarray(-4)))
 
 /** Encodes `text` with the same encoding and byte-order mark as the bytes in `like`. */
 export function encodeText(text: string, like: Uint8Array): Buffer {

@@ -85,6 +85,7 @@ test.each<[Environment, string | undefined]>([
   [{ OTEL_EXPORTER_OTLP_PROTOCOL: 'http/protobuf' }, 'http://otel.test/v1/traces'],
   [{ OTEL_EXPORTER_OTLP_PROTOCOL: 'grpc' }, undefined],
   [{ OTEL_SDK_DISABLED: 'True' }, undefined],
+  [{ OTEL_SDK_DISABLED: '1' }, undefined],
   [{ OTEL_TRACES_EXPORTER: 'none' }, undefined],
 ])('with %j traces go to %s, and the audit log stays here', (env, url) => {
   const { traces, logs } = resolveOtelOptions(CONFIG, '', { ...BASE, ...env })

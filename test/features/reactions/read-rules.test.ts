@@ -41,6 +41,7 @@ test.each([
   ['on = "task:failed"\nlasts = "5m"', /^line 6 .*applies only to/],
   ['on = "task:failed"\ndo = { notify = "phone" }', /^line 6 .*the file has none/],
   ['on = "task:failed"\ndo = { drain = false }', /^line 6 .*does nothing/],
+  ['on = "task:failed"\ndo = { drain = "No" }', /^line 6 .*does nothing/],
   ['on = "task:failed"\ndo = { drain = true }', /^line 6 .*role submitter/],
   ['on = "task:failed"\ndo = { run = "true" }', /^line 4 .*repeats the rule rule-1/],
   ['on = "task:failed"\nremote.lend = true', /^line 6 .*settings belong above/],

@@ -32,3 +32,11 @@ test('a misspelt variable is told once, with the setting that was meant', () => 
     [{ variable: 'POPULI_MOON' }, 'the unknown variable POPULI_MOON has no effect'],
   ])
 })
+
+test('a legacy variable whose value is ignored is told', () => {
+  const env = { VOX_MESH_HTTP_RATE_LIMIT: 'maybe', VOX_MESH_A2A_LEASE_MS: '2m', VOX_MESH_ENABLED: '1' }
+  expect(toldOf({ ...env, VOX_MESH_A2A_MAX_MESSAGES: '0' })).toEqual([
+    [{ variable: 'VOX_MESH_HTTP_RATE_LIMIT' }, expect.stringContaining('"maybe"')],
+    [{ variable: 'VOX_MESH_A2A_LEASE_MS' }, expect.stringContaining('"2m"')],
+  ])
+})

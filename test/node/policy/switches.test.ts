@@ -15,7 +15,10 @@ it.each([
   ['POPULI_FACADE_LEGACY', 'off', ['clients', 'join']],
   ['VOX_MESH_HTTP_JOIN', 'False', ['join']],
   ['VOX_MESH_ENABLED', '0', ['remote', 'mesh']],
-  ['VOX_MESH_ENABLED', 'perhaps', []],
+  ['VOX_MESH_HTTP_JOIN', 'no', ['join']],
+  ['VOX_MESH_ENABLED', 'off', ['remote', 'mesh']],
+  ['VOX_MESH_ENABLED', '"0"', ['remote', 'mesh']],
+  ['VOX_MESH_ENABLED', 'yes', []],
 ])('%s=%s keeps %j off, whatever the command says', async (variable, value, off) => {
   const dataDir = await temporaryFolder()
   const switches = new KillSwitches(
@@ -24,6 +27,15 @@ it.each([
   )
   for (const { name } of switches.view.switches) switches.turn(name, true)
   expect(switches.view.switches.filter(({ on }) => !on).map(({ name }) => name)).toEqual(off)
+})
+
+it('a legacy variable turns no kill switch on, and an unknown value is refused', async () => {
+  const dataDir = await temporaryFolder()
+  writeFileSync(join(dataDir, 'populi.toml'), 'mesh.enabled = false')
+  const load = (VOX_MESH_ENABLED: string) =>
+    loadConfig({ features: FEATURES, dataDir, env: { VOX_MESH_ENABLED }, flags: {} })
+  expect(load('1').meshEnabled).toBe(false)
+  expect(() => load('disabled')).toThrow(/disabled.*VOX_MESH_ENABLED/)
 })
 
 it('lending does not undo a switch, and a damaged file turns none on', async () => {

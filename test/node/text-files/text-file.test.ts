@@ -45,6 +45,11 @@ test.each([
     Buffer.from('\ufeffab', 'utf16le').subarray(0, 5),
     'begins with a UTF-16 byte-order mark, but',
   ],
+  [
+    'UTF-16 to which a shell has appended UTF-8',
+    Buffer.concat([Buffer.from('\ufeffa\r\n', 'utf16le'), Buffer.from('private\n')]),
+    'begins with a UTF-16 byte-order mark, but',
+  ],
   ['UTF-32', Buffer.from('fffe000061000000', 'hex'), 'begins with a UTF-16 byte-order mark, but'],
   ['a file that a power cut left', Buffer.from('a\n\0\0\0\0'), 'line 2 contains a NUL'],
 ])('%s is named with file and place', (_, bytes, why) => {

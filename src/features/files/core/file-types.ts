@@ -30,7 +30,7 @@ export function isHarmlessConfigResult(name: string, here: string | undefined, r
   if (name !== '.gitignore') return here === undefined
   const before = here ?? ''
   const isAppended = result.startsWith(before) && (before === '' || before.endsWith('\n'))
-  return isAppended && !/^\uFEFF?!/m.test(result.slice(before.length))
+  return isAppended && !/^!/m.test(result.slice(before.length))
 }
 
 const CODE =

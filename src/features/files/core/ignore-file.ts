@@ -32,14 +32,11 @@ export class IgnoreFile {
 
   private readonly fold: (text: string) => string
 
-  /** `name` is the file name shown to users. Like git, `ignoresCase` folds only ASCII letters. */
+  /** `name` is the file name shown to users, and the lines of `text` end with LF. Like git, `ignoresCase` folds only ASCII letters. */
   constructor(name: string, text: string, ignoresCase = false) {
     this.name = name
     this.fold = ignoresCase ? (one) => one.replace(/[A-Z]+/g, (upper) => upper.toLowerCase()) : (one) => one
-    this.rules = text
-      .replace(/^\uFEFF/, '')
-      .split('\n')
-      .flatMap((line) => parseRule(line.replace(/\r$/, ''), this.fold) ?? [])
+    this.rules = text.split('\n').flatMap((line) => parseRule(line, this.fold) ?? [])
     const others: [number, IgnoreRule][] = []
     for (const [place, rule] of this.rules.entries()) {
       if (!rule.isForNames || rule.glob.length > 0) {

@@ -1,6 +1,7 @@
 /** Parses tool arguments. The published schemas are simple, because clients reject complex ones, but parsing also accepts the variants that models send. */
 import { z } from 'zod'
 import { invalidInput, quoteForShell } from '../../../base/index.ts'
+import { onOffKind, Refused } from '../../../base/values/index.ts'
 
 /** Some clients send lists and objects as JSON in a string. */
 function unpacked(given: unknown): unknown {
@@ -21,11 +22,10 @@ export const lenientNumberSchema = z.preprocess(
   z.number(),
 )
 
-export const lenientBooleanSchema = z.preprocess(
-  (given) =>
-    typeof given === 'string' && /^(true|false)$/i.test(given) ? given.toLowerCase() === 'true' : given,
-  z.boolean(),
-)
+export const lenientBooleanSchema = z.preprocess((given) => {
+  const value = onOffKind.read(given)
+  return value instanceof Refused ? given : value
+}, z.boolean())
 
 /** A list of strings. Also accepts a single string, or an object whose entries become `NAME=VALUE`. */
 export const lenientStringListSchema = z.preprocess((given) => {

@@ -6,8 +6,8 @@
 import { homedir } from 'node:os'
 import { resolve } from 'node:path'
 import { CodedError, describeFileError, LIMITS } from '../../../base/index.ts'
-import { formatValueForError } from '../../../base/values/index.ts'
-import { readTextFile } from '../../../node/text-files/index.ts'
+import { formatValueForError, onOffKind, Refused } from '../../../base/values/index.ts'
+import { readTextFile, splitLines } from '../../../node/text-files/index.ts'
 import type { OtelConfig } from '../spec.ts'
 import type { OtlpEndpoint } from './otlp-post.ts'
 
@@ -59,7 +59,7 @@ function destinationOf(
   ownHeaders: Pairs,
   variables: Variables,
 ): OtlpEndpoint | undefined {
-  if (variables.text('OTEL_SDK_DISABLED')?.toLowerCase() === 'true') return undefined
+  if (variables.isOn('OTEL_SDK_DISABLED')) return undefined
   if (!/\botlp\b/i.test(variables.text(`OTEL_${signal}_EXPORTER`) ?? 'otlp')) return undefined
   const name = (option: string): string => {
     const perSignal = `OTEL_EXPORTER_OTLP_${signal}_${option}`
@@ -102,6 +102,13 @@ class Variables {
   text(name: string): string | undefined {
     // Strips quotes, which Docker's env files keep as part of the value.
     return this.env[name]?.trim().replace(/^(["'])(.*)\1$/, '$2') || undefined
+  }
+
+  isOn(name: string): boolean | undefined {
+    const text = this.text(name)
+    const value = text === undefined ? undefined : onOffKind.read(text)
+    if (!(value instanceof Refused)) return value
+    return this.ignore(name, `${onOffKind.accepts}, but got ${formatValueForError(text)}`)
   }
 
   choice(name: string, choices: readonly string[]): string | undefined {
@@ -182,7 +189,7 @@ function readHeaders(dataDir: string, given: string): Pairs {
   } catch (cause) {
     throw cause instanceof CodedError ? cause : refuse(describeFileError(cause))
   }
-  const headers = text.split('\n').flatMap((line, index) => {
+  const headers = splitLines(text).flatMap((line, index) => {
     if (/^\s*(#|$)/.test(line)) return []
     try {
       const header = split(line, /:/)

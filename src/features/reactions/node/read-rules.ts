@@ -65,7 +65,14 @@ const EVENTS = some(
 )
 const WORDS = some(textKind('a name', LIMITS.eventTextCharsMax), 'a name, or a list of names')
 const SPAN = durationKind({ minMs: 0, maxMs: LIMITS.ruleSpanMsMax })
-const TARGET = textKind('true for the machine that the event is about, or the name of a machine')
+const TARGET = mapValueKind(
+  textKind('true for the machine that the event is about, or the name of a machine'),
+  (text): string | boolean => {
+    const isOn = onOffKind.read(text)
+    // A machine can be named 0 or 1.
+    return typeof isOn === 'boolean' && !/^\d$/.test(text) ? isOn : text
+  },
+)
 
 /** @param role this machine's role, which limits the actions that rules may use. @throws CodedError `reaction.invalid` */
 export function readRules(file: TomlFile, role: Role): RuleSet {
@@ -126,8 +133,8 @@ function actionsOf(entry: TomlTableReader, channels: readonly NotificationChanne
 
 const ordersOf = (entry: TomlTableReader): readonly RuleAction[] =>
   (['quarantine', 'drain'] as const).flatMap((type) => {
-    const target = entry.optional(type, TARGET) ?? 'false'
-    return target === 'false' ? [] : [{ type, node: target === 'true' ? undefined : target }]
+    const target = entry.optional(type, TARGET) ?? false
+    return target === false ? [] : [{ type, node: target === true ? undefined : target }]
   })
 
 const RUN_RESULTS = ['completed', 'failed', 'cancelled', 'missed']

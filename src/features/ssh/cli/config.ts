@@ -93,8 +93,8 @@ export async function configureSsh(cli: Cli): Promise<void> {
   const file = tryOrUndefined(() => realpathSync(path)) ?? path
   writeIfChanged(file, (text) => {
     // `Host *` lets the options that were at the top of the file apply to every host again.
-    const block = `${BEGIN}\n${lines}Host *\n${END}\n`
-    const earlier = new RegExp(`^${BEGIN}\n.*?^${END}\n`, 'ms')
+    const block = toByteString(`${BEGIN}\n${lines}Host *\n${END}\n`)
+    const earlier = new RegExp(`^${BEGIN}\r?\n.*?^${END}\r?\n`, 'ms')
     return earlier.test(text) ? text.replace(earlier, () => block) : block + text
   })
   if (cli.io.stdout.isTerminal)
@@ -106,13 +106,16 @@ function isStandardOutput(path: string): boolean {
   return file?.ino === output.ino && file.dev === output.dev
 }
 
+/** ssh reads bytes, so the user's own lines are kept in whatever encoding they have. */
+const toByteString = (text: string): string => Buffer.from(text).toString('latin1')
+
 /** ssh refuses a file that others may write. @throws CodedError `ssh.config_not_written` */
 function writeIfChanged(path: string, content: string | ((earlier: string) => string)): void {
   try {
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 })
-    const earlier = statSync(path, { throwIfNoEntry: false }) && readFileSync(path, 'utf8')
-    const text = typeof content === 'string' ? content : content(earlier ?? '')
-    if (text !== earlier) replaceFileSync(path, text, 0o600)
+    const earlier = statSync(path, { throwIfNoEntry: false }) && readFileSync(path, 'latin1')
+    const text = typeof content === 'string' ? toByteString(content) : content(earlier ?? '')
+    if (text !== earlier) replaceFileSync(path, Buffer.from(text, 'latin1'), 0o600)
   } catch (cause) {
     throw new CodedError('ssh.config_not_written', { path, reason: describeFileError(cause) }, { cause })
   }

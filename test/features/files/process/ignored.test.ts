@@ -66,7 +66,7 @@ const PIECES = [
     '[[:no:]]',
     '[/]',
   ],
-  ...['[', ']', '\\', '\\*', '\\/', '\\ ', '\t', '\r'],
+  ...['[', ']', '\\', '\\*', '\\/', '\\ ', '\t'],
 ]
 const name = fc.constantFrom(...NAMES)
 const line = fc.oneof(
@@ -76,7 +76,9 @@ const line = fc.oneof(
     .tuple(fc.constantFrom('', '', '!', '/', '**/', 'a/', '*/'), name, fc.constantFrom('', '/', '/*', '/**'))
     .map((parts) => parts.join('')),
 )
-const ignored = fc.array(line, { minLength: 1, maxLength: 4 }).map((lines) => lines.join('\n'))
+const ignored = fc
+  .array(line, { minLength: 1, maxLength: 4 })
+  .chain((lines) => fc.constantFrom(lines.join('\n'), lines.join('\r\n')))
 const treeOf = (levels: number): fc.Arbitrary<Tree> =>
   fc.record({
     files: fc.uniqueArray(name, { maxLength: 5 }),

@@ -16,7 +16,7 @@ beforeEach(() => {
 })
 afterEach(() => rmSync(space, { recursive: true }))
 
-function write(files: Readonly<Record<string, string>>): void {
+function write(files: Readonly<Record<string, string | Buffer>>): void {
   for (const [path, text] of Object.entries(files)) {
     mkdirSync(join(folder, path, '..'), { recursive: true })
     writeFileSync(join(folder, path), text)
@@ -67,6 +67,50 @@ describe('.populiignore has the last word over .gitignore', () => {
     })
     expect(going()).toEqual(['data/a.csv', 'runs/7/model.pt', 'sub/keep'])
   })
+})
+
+describe.each(['.populiignore', '.gitignore', 'sub/.populiignore', '.git/info/exclude'])('%s', (name) => {
+  const utf16 = (text: string): Buffer => Buffer.from(text, 'utf16le')
+  const latin1 = (text: string): Buffer => Buffer.from(text, 'latin1')
+  const save = (...parts: Buffer[]): void =>
+    write({ [name]: Buffer.concat(parts), 'sub/private/a': '', 'sub/x.key': '', 'sub/open': '' })
+
+  test.each([
+    ['UTF-16 LE', [utf16('\ufeffprivate/\r\n*.key\r\n')]],
+    ['UTF-16 BE', [utf16('\ufeffprivate/\n*.key').swap16()]],
+    ['CR line ends', [latin1('# mine\rprivate/\r*.key\r')]],
+    ['line ends that were converted twice', [latin1('private/\r\r\n*.key\r\r\n')]],
+    ['two files joined by cat', [Buffer.from('\ufeffprivate/\n\ufeff*.key\n')]],
+    ['a comment in Windows-1252', [latin1('# für mich\nprivate/\n*.key\n')]],
+    ['UTF-8 to which PowerShell has appended', [latin1('private/\n'), utf16('*.key\r\n')]],
+    ['UTF-16 to which bash has appended', [utf16('\ufeffprivate/\r\n'), latin1('*.key\n')]],
+  ])('keeps its files here in %s', (_, parts) => {
+    save(...parts)
+    expect(going()).toEqual(['sub/open'])
+  })
+
+  test.each([
+    ['a pattern in Windows-1252', [latin1('# für mich\nbüro/\n')], 'line 2'],
+    ['an appended pattern that is not ASCII', [latin1('a\n'), utf16('тайна/\r\n')], 'line 2'],
+    ['the NULs of a power cut', [Buffer.alloc(20)], 'line 1'],
+  ])('refuses the upload with %s', (_, parts, line) => {
+    save(...parts)
+    expect(going).toThrow(expect.objectContaining({ code: 'input.not_text' }))
+    expect(going).toThrow(new RegExp(`${name} is not UTF-8 text: ${line}`))
+  })
+})
+
+test.each(['Icon\r\r\n', 'Icon[\r]\n'])('the line %j names only the icon file of macOS', (line) => {
+  write({ '.gitignore': line, 'Icon\r': '', Icon: '' })
+  expect(going()).toEqual(['Icon'])
+})
+
+test('a linked .gitignore can only exclude, and a linked .populiignore is refused', () => {
+  write({ rules: 'private\n!.gitignore\n!data', private: '', data: '', '.git/info/exclude': 'data' })
+  symlinkSync('rules', join(folder, '.gitignore'))
+  expect(going()).toEqual(['rules'])
+  symlinkSync('rules', join(folder, '.populiignore'))
+  expect(going).toThrow('.populiignore is a link')
 })
 
 describe('--with', () => {

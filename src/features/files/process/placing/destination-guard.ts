@@ -1,6 +1,6 @@
 /** Decides where results may be placed in a user's folder. Their paths come from another machine and are not trusted. */
 
-import { readFileSync, realpathSync, statSync } from 'node:fs'
+import { realpathSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import {
@@ -15,6 +15,7 @@ import {
   STATE_FOLDER_NAME,
 } from '../../core/index.ts'
 import { statIfExists, systemErrorCode } from '../disk.ts'
+import { readIgnoreText } from '../scan/ignore-files.ts'
 import { compareFileContents, type SentEntry } from './versions.ts'
 
 interface Init {
@@ -79,7 +80,9 @@ export class DestinationGuard {
     const isText = (stats: typeof own): boolean =>
       stats?.isFile() === true && stats.size <= LIMITS.writtenFileBytesMax
     if (!isText(own) || (here !== undefined && !isText(here))) return true
-    return !isHarmlessConfigResult(name, here && readFileSync(location, 'utf8'), readFileSync(result, 'utf8'))
+    const isHarmless = (): boolean =>
+      isHarmlessConfigResult(name, here && readIgnoreText(location), readIgnoreText(result) ?? '')
+    return tryOrUndefined(isHarmless) !== true
   }
 
   private at(path: string): ReturnType<typeof statIfExists> {

@@ -4,6 +4,7 @@ import { realpathSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { LIMITS } from '../../../../base/index.ts'
+import { onOffKind } from '../../../../base/values/index.ts'
 import { statIfExists } from '../disk.ts'
 import { type GitState, gitStateSchema } from '../transfer/wire.ts'
 import { repositoryOf } from './ignore-files.ts'
@@ -34,7 +35,7 @@ export async function readGitView(
   const readSetting = (name: string): string | undefined =>
     [...(configured ?? '').matchAll(new RegExp(`^core\\.${name} (.*)$`, 'gm'))].at(-1)?.[1]
   const globalIgnoreFile = readSetting('excludesfile') || join(configs, 'git/ignore')
-  const ignoresCase = /^(true|yes|on|1)$/i.test(readSetting('ignorecase') ?? '')
+  const ignoresCase = onOffKind.read(readSetting('ignorecase')) === true
   return {
     view: {
       tracked: tracked === undefined ? undefined : () => tracked.split('\0'),

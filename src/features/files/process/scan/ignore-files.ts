@@ -1,19 +1,24 @@
 /** Finds and reads the ignore files of a folder. */
 
-import { type Dirent, lstatSync, readFileSync, type Stats } from 'node:fs'
+import { type Dirent, lstatSync, readFileSync, type Stats, statSync } from 'node:fs'
 import { dirname, relative, resolve } from 'node:path'
+import { CodedError, tryOrUndefined } from '../../../../base/index.ts'
+import { decodeText, splitLines } from '../../../../node/text-files/index.ts'
 import { IgnoreFile, type IgnoreFiles } from '../../core/index.ts'
 import { systemErrorCode, toReadError } from '../disk.ts'
 
 const GLOBAL_FILE = 'the global ignore file of git'
 const NONE: IgnoreFiles = { git: [], populi: [] }
 
-type Find = (name: string) => Pick<Dirent, 'isFile'> | undefined
+type Find = (name: string) => Pick<Dirent, 'isFile' | 'isSymbolicLink'> | undefined
 
-/** Reads one folder's ignore files, skipping symbolic links as git does. @param shown the folder's path in messages: empty, or with a trailing slash. */
+/** Reads one folder's ignore files. @param shown the folder's path in messages: empty, or with a trailing slash. */
 export function ignoreFilesIn(folder: string, shown: string, find: Find, ignoresCase = false): IgnoreFiles {
-  const readIf = (name: string, folds = false): IgnoreFile[] =>
-    find(name)?.isFile() === true ? read(`${folder}/${name}`, shown + name, folds) : []
+  const readIf = (name: string, folds = false): IgnoreFile[] => {
+    const [found, path] = [find(name), `${folder}/${name}`]
+    if (found?.isSymbolicLink() === true) return readLinked(path, shown + name, folds)
+    return found?.isFile() === true ? read(path, shown + name, folds) : []
+  }
   const [git, populi] = [readIf('.gitignore', ignoresCase), readIf('.populiignore')]
   if (find('.git') === undefined) return git.length + populi.length === 0 ? NONE : { git, populi }
   return {
@@ -59,20 +64,54 @@ const find = (folder: string, name: string): Stats | undefined =>
 /** In a worktree or submodule, this follows the file `.git` and then `commondir`. */
 export function findGitFolders(top: string): { own: string; common: string } {
   const folder = resolve(top)
-  const named = textOf(`${folder}/.git`)?.match(/^gitdir: (.+)/)?.[1]
+  const named = bytesOf(`${folder}/.git`)
+    ?.toString()
+    .match(/^gitdir: (.+)/)?.[1]
   const own = resolve(folder, named ?? '.git')
-  const common = textOf(`${own}/commondir`)?.trim() ?? '.'
+  const common = bytesOf(`${own}/commondir`)?.toString().trim() ?? '.'
   return { own, common: resolve(own, common) }
 }
 
 function read(path: string, name: string, ignoresCase = false): IgnoreFile[] {
-  const text = textOf(path)
+  const text = readIgnoreText(path)
   return text === undefined ? [] : [new IgnoreFile(name, text, ignoresCase)]
 }
 
-function textOf(path: string): string | undefined {
+/** A result may overwrite the target of a link, so the target must not decide that something is uploaded. Git skips such a link. */
+function readLinked(path: string, name: string, ignoresCase: boolean): IgnoreFile[] {
+  if (name.endsWith('.populiignore')) throw new CodedError('files.linked_ignore_file', { path })
+  if (tryOrUndefined(() => statSync(path).isFile()) !== true) return []
+  return [new IgnoreFile(name, readIgnoreText(path)?.replace(/^!.*/gm, '') ?? '', ignoresCase)]
+}
+
+/** The Finder names a folder's icon `Icon` and CR, which templates write as `Icon` CR CR or as `Icon[` CR `]`. */
+const ICON_CR = /(?<=Icon\[?)\r(?=[\r\]])/g
+const POWERSHELL_LINES = /(?<=^|\n)(?:\xff\xfe)?((?:(?:[\t -~]\0)*\r\0\n\0)+)/g
+const COMMENT = /(?<=^|^\xef\xbb\xbf|[\r\n])#[^\r\n\0]*/g
+
+/**
+ * Reads an ignore file as its owner sees it in an editor, also where git would skip its lines. The lines of the result end with LF.
+ * @returns `undefined` if the file is missing. @throws CodedError `input.not_text`, `files.unreadable`
+ */
+export function readIgnoreText(path: string): string | undefined {
+  const bytes = bytesOf(path)
+  if (bytes === undefined) return undefined
+  const text = tryOrUndefined(() => decodeText(path, bytes)) ?? decodeText(path, repairEncoding(bytes))
+  // Decoded text has no NUL, so one can stand in for the CR that is no line end.
+  return splitLines(text.replace(ICON_CR, '\0')).join('\n').replaceAll('\0', '\r')
+}
+
+/** Many repositories have ASCII lines that PowerShell has appended in UTF-16, or comments in an old encoding. Neither leaves a doubt. */
+function repairEncoding(bytes: Buffer): Buffer {
+  const raw = bytes
+    .toString('latin1')
+    .replace(POWERSHELL_LINES, (_, lines: string) => lines.replaceAll('\0', ''))
+  return Buffer.from(raw.replace(COMMENT, '#'), 'latin1')
+}
+
+function bytesOf(path: string): Buffer | undefined {
   try {
-    return readFileSync(path, 'utf8')
+    return readFileSync(path)
   } catch (cause) {
     if (['ENOENT', 'EISDIR', 'ENOTDIR'].includes(systemErrorCode(cause))) return undefined
     throw toReadError(cause, path)

@@ -2,7 +2,14 @@
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { CodedError, LIMITS, MiB, type Notice, type TaskRanges } from '../../../../base/index.ts'
+import {
+  CodedError,
+  LIMITS,
+  MiB,
+  type Notice,
+  type TaskRanges,
+  tryOrUndefined,
+} from '../../../../base/index.ts'
 import {
   ancestorFoldersOf,
   buildUnignoreLine,
@@ -27,10 +34,11 @@ import {
   STATE_FOLDER_NAME,
   submittedAtMs,
 } from '../../core/index.ts'
-import { readNonEmptyText, toDamageError } from '../disk.ts'
+import { toDamageError } from '../disk.ts'
 import { chooseFolderTime, type FolderTimes, limitFolderTimes } from '../folder-times.ts'
 import { compareFileContents, isDatabase, mergeFiles, type SentEntry, sha256Of } from '../placing/versions.ts'
 import { decodeBase, isInputOfLaterTasks, type Result } from '../result.ts'
+import { readIgnoreText } from '../scan/ignore-files.ts'
 import { sha256 } from '../transfer/blocks.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
 import { type Hello, hasModes, type TreeMetadata } from '../transfer/wire.ts'
@@ -220,8 +228,11 @@ class TaskFolder {
   private rulesIn(folder: string): FolderUploadRules {
     const known = this.rules.get(folder)
     if (known !== undefined) return known
+    // A snapshot of an older version can have an ignore file that is no text. It may name any result.
+    const textOf = (entry: FileEntry): string =>
+      tryOrUndefined(() => readIgnoreText(this.store.content.placeOf(entry)) ?? '') ?? '*'
     const read = (name: string, entry = this.layers.at(join(folder, name), 0)): IgnoreFile[] =>
-      isFile(entry) ? [new IgnoreFile(name, readNonEmptyText(this.store.content.placeOf(entry)) ?? '')] : []
+      isFile(entry) ? [new IgnoreFile(name, textOf(entry))] : []
     const files = { git: read('.gitignore'), populi: read('.populiignore') }
     const above = folder === '' ? undefined : this.rulesIn(parentOf(folder))
     const asked = this.tree.snapshot.also.map((path) =>
