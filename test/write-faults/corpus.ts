@@ -10,4 +10,6 @@ export const CORPUS: readonly Partial<Search>[] = [
   { scenes: ['server', 'download'], ways: ['briefly'], matching: /^notebook utimes project\/(data|out)$/ },
   // A keeper refused a task after a disk error.
   { scenes: ['keeper'], ways: ['briefly'], matching: /^nas mkdir .*sent/ },
+  // A keeper evicted the only copy of results that it could not log yet, to make space for its next command.
+  { scenes: ['own-keeper'], ways: ['briefly', 'from-then-on'], matching: /^desk sql INSERT INTO results/ },
 ]

@@ -8,13 +8,14 @@ import { DiskFileMover } from '../../src/features/files/process/placing/file-mov
 export interface DiskCall {
   readonly name: string
   readonly target: string
-  /** A full disk refuses only `grow`. */
-  readonly kind: 'read' | 'grow' | 'change'
+  /** A full disk refuses only `grow`. A `flush` can be the first call to find it full, but passes afterwards, so that space can be freed. */
+  readonly kind: 'read' | 'grow' | 'flush' | 'change'
 }
 
 export interface DiskUser {
   /** @throws the error with which the call fails. */
   beforeCall(call: DiskCall): void
+  isDiskFull(): boolean
   /** Stands for the time that a sync takes. */
   untilSynced(): Promise<void>
 }
@@ -101,21 +102,24 @@ intercept(fs, 'openSync', (user, args, real) => {
   announce(user, 'open', creates(args[1]) ? 'grow' : 'read', args)
   return real(...args)
 })
-intercept(fs, 'fsyncSync', (user, args) => announce(user, 'sync', 'grow', args))
+intercept(fs, 'fsyncSync', (user, args) => announce(user, 'sync', 'flush', args))
 intercept(fs.promises, 'open', async (user, args, real) => {
   if (creates(args[1])) announce(user, 'open', 'grow', args)
   if (args[1] !== fs.constants.O_NONBLOCK) return real(...args)
   // Only a sync opens a file in this way. The seed decides when it ends, and not the thread pool.
   fs.statSync(String(args[0]))
-  const sync = () => user.untilSynced().then(() => announce(user, 'sync', 'grow', args))
+  const sync = () => user.untilSynced().then(() => announce(user, 'sync', 'flush', args))
   return { sync, close: async () => undefined }
 })
 intercept(StatementSync.prototype, 'all', (user, args, real, self) => {
   const sql = (self as StatementSync).sourceSQL
-  if (sql !== 'ROLLBACK')
-    announce(user, 'sql', sql.startsWith('SELECT') ? 'read' : 'grow', [sql.slice(0, 40)])
+  const kind = sql.startsWith('SELECT') ? 'read' : sql.startsWith('DELETE') ? 'flush' : 'grow'
+  if (sql !== 'ROLLBACK') announce(user, 'sql', kind, [sql.slice(0, 40)])
   return real(...args)
 })
+intercept(fs, 'statfsSync', (user, args, real) =>
+  Object.assign(Object(real(...args)), user.isDiskFull() && { bfree: 0, bavail: 0 }),
+)
 intercept(DiskFileMover.prototype, 'exchange', (user, args, real) => {
   try {
     announce(user, 'exchange', 'change', args)

@@ -13,6 +13,7 @@ interface Surroundings {
   readonly random: Random
   readonly processes: Set<FilesProcess>
   beforeCall(process: FilesProcess, call: DiskCall): void
+  findLastingError(machine: string): string | undefined
   log(line: string): void
 }
 
@@ -74,6 +75,10 @@ export class FilesProcess extends EventEmitter implements DiskUser {
   beforeCall(call: DiskCall) {
     if (!this.isDead) this.around.beforeCall(this, call)
     if (this.isDead) throw systemError('ESRCH', call)
+  }
+
+  isDiskFull() {
+    return this.around.findLastingError(this.machine) === 'ENOSPC'
   }
 
   async untilSynced() {

@@ -51,6 +51,16 @@ export const SCENES: Record<string, (user: User) => Promise<void>> = {
 
   keeper: (user) => runTwoSteps(user, { keeper: 'nas' }),
 
+  /** One disk has the copies and the store. While one member's results are stored, the next member may need space. */
+  async 'own-keeper'(user) {
+    const member = (command: Command) => {
+      train(command)
+      command.runsMs = 1000 * command.index
+    }
+    const options = { keeper: 'desk', array: { indices: [[1, 3] as const], atOnce: 2 } }
+    await complete(user, await user.submit('sweep', member, options))
+  },
+
   /** The second task's data is fetched while the first one has the GPU. */
   async prepared(user) {
     const { mesh, time } = user.world

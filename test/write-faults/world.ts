@@ -152,17 +152,22 @@ export class World {
     )
   }
 
+  findLastingError(machine: string) {
+    const { broken } = this
+    return broken?.machine === machine && this.time.now() < broken.untilMs ? broken.code : undefined
+  }
+
   beforeCall(process: FilesProcess, call: DiskCall) {
-    const { broken, fault } = this
+    const { fault } = this
     const { machine } = process
     const isRead = call.kind === 'read'
-    if (broken?.machine === machine && this.time.now() < broken.untilMs)
-      if (broken.code === 'ENOSPC' ? call.kind === 'grow' : !isRead) throw systemError(broken.code, call)
+    const lasting = this.findLastingError(machine)
+    if (lasting && (lasting === 'ENOSPC' ? call.kind === 'grow' : !isRead)) throw systemError(lasting, call)
     if (!this.isArmed) return
     const text = `${machine} ${call.name} ${call.target.replace(`${this.root}/`, '')}`
     const count = this.calls[isRead ? 'reads' : 'writes'].push(text)
     if (count !== fault?.at || isRead !== (fault.way === 'read')) return
-    const isFull = call.kind === 'grow' && this.random.integer(0, 2) > 0
+    const isFull = !isRead && call.kind !== 'change' && this.random.integer(0, 2) > 0
     const lastsMs = FAULT_MS[fault.way]
     const code = isFull ? 'ENOSPC' : lastsMs ? 'EROFS' : 'EIO'
     this.struck = text

@@ -410,7 +410,10 @@ export class Downloads {
     return this.listLogged(folder, task, copy.id).filter((one) => one.task !== copy.id || isSameCopy(one))
   }
 
-  /** Adds downloaded files to the content store. A file that does not fit is later read from the user's folder, if unchanged. */
+  /**
+   * Adds downloaded files to the content store. A file that does not fit is later read from the user's folder, if unchanged.
+   * The staged files stay, because the store may evict their content until the result is logged, and the next try needs them then.
+   */
   private async storeContent(
     entries: readonly Entry[],
     { folder }: DownloadStagingArea,
@@ -426,9 +429,9 @@ export class Downloads {
       const [entry, from] = [entries[at], `${folder}/${path}`]
       if (!isFile(entry)) continue
       if (statIfExists(from)?.size !== entry.size) {
-        // An interrupted run has moved the synced file, and may not have sealed it.
+        // An interrupted run of a version before 0.7 has moved the synced file, and may not have sealed it.
         if (isKept) this.store.barrier.seal(content.placeOf(entry))
-      } else if (isKept) content.add(entry, (place) => renameSync(from, place))
+      } else if (isKept) content.add(entry, (place) => linkOrCopy(from, place))
       else await content.copy(entry, from, () => true, !fitting.has(entry))
     }
   }
