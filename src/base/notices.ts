@@ -72,6 +72,9 @@ export const NOTICES = {
     'files.old_node': '{node} needs an update{effect}',
     'dataset.old_copy':
       '{source} is out of reach, so the command gets the data set {name} as it was {age} ago',
+    'task.typed_elsewhere': 'task {task} ({name}) was typed on {node}',
+    'task.name_shared':
+      '{name} means task {task}, which was {origin}, and not task {other} ({state}), which was {otherOrigin}',
     'task.code_changed':
       'the code has changed since task {task}: {paths}; `populi retry --same-code {task}` runs it as it was',
     'task.other_image':
