@@ -33,7 +33,13 @@ const filesSchema = z.object({
   inside: z.string().min(1).optional(),
   /** A command that prepares the copy, such as `uv sync`. It runs first whenever `run` or a file in `when` has changed. Without `gpus` it can run ahead. */
   setup: z
-    .object({ run: z.string().min(1), when: z.array(z.string()), gpus: z.boolean().optional() })
+    .object({
+      run: z.string().min(1),
+      when: z.array(z.string()),
+      gpus: z.boolean().optional(),
+      /** It installs `node_modules` unasked, so the command also runs if it fails. Versions before 0.7 ignore this. */
+      isAutomatic: z.boolean().optional(),
+    })
     .optional(),
   /** The subfolder in which the command saves checkpoints. A later attempt starts with the newest ones there. */
   checkpoint: z.string().min(1).optional(),

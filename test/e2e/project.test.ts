@@ -1,4 +1,5 @@
 import { once } from 'node:events'
+import { existsSync } from 'node:fs'
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
@@ -76,6 +77,19 @@ describe('2 real nodes run the commands of a folder with a populi.project.toml',
     }
     await rm(join(folder, 'build'), { recursive: true })
     expect(await list('build')).toStrictEqual({ code: 0, out: 'made\n', err: told('build') })
+  })
+
+  it('the setup runs again after a different one, also if its own task has ended later', async () => {
+    const [place, gate] = [`${folder}.place`, `${folder}.gate`]
+    await project(`on = "b"\nsetup = "cp lock ${place}"\nsetup-when = ["lock"]`)
+    const first = run(`touch ${gate}; while [ -e ${gate} ]; do sleep 0.05; done`)
+    await expect.poll(() => existsSync(gate)).toBe(true)
+    await writeFile(join(folder, 'lock'), '2')
+    expect(await run(`cat ${place}`)).toMatchObject({ out: '2' })
+    await rm(gate)
+    await first
+    await writeFile(join(folder, 'lock'), '1')
+    expect(await run(`cat ${place}`)).toMatchObject({ out: '1' })
   })
 
   it('a program of a virtual environment runs when the setup makes it there', async () => {

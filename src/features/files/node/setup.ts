@@ -9,6 +9,7 @@ import {
   chmodSync,
   existsSync,
   lstatSync,
+  mkdirSync,
   readFileSync,
   realpathSync,
   type Stats,
@@ -18,7 +19,10 @@ import { basename, dirname, join } from 'node:path'
 import { quoteForShell, tryOrUndefined } from '../../../base/index.ts'
 import { CONTAINER_CHANGES_SCRIPT } from '../../../os/index.ts'
 import type { Command, UploadedFolder } from '../../../task/index.ts'
-import { SETUP_RUNNING_MARKER, setupFileOf } from '../core/index.ts'
+import { SETUP_RUNNING_MARKER, STATE_FOLDER_NAME, setupFileOf } from '../core/index.ts'
+
+/** What an automatic setup records when it has failed: it has ended, and runs again before the next command. */
+const FAILED_STATE = '0'.repeat(64)
 
 /** Runs the setup, then execs the command. The setup gets no stdin and prints to stderr, leaving stdin and stdout to the command.
  * Poetry and Pipenv install into the copy, where no task with another lock file changes the packages. */
@@ -33,9 +37,16 @@ sync "$POPULI_SETUP_FILE" 2>/dev/null
   cd "$POPULI_SETUP_FOLDER" && eval "$POPULI_SETUP"
 ) </dev/null >&2 || {
   code=$?
-  [ $code -ge 128 ] || : > "$POPULI_SETUP_FILE"
-  echo "populi: the setup failed with exit code $code, so the command was not started" >&2
-  exit $code
+  # npm has exit codes above 128 of its own, so only those of SIGINT, SIGKILL and SIGTERM count as an interruption.
+  case $POPULI_SETUP_AUTOMATIC:$code in :* | *:130 | *:137 | *:143)
+    [ $code -ge 128 ] || : > "$POPULI_SETUP_FILE"
+    echo "populi: the setup failed with exit code $code, so the command was not started" >&2
+    exit $code
+  esac
+  echo "populi: the setup failed with exit code $code, so the command runs without it" >&2
+  # The packages of an earlier lock file would give wrong results.
+  [ "$POPULI_SETUP_AUTOMATIC" != update ] || rm -rf "$POPULI_SETUP_FOLDER/node_modules"
+  POPULI_SETUP_STATE=${FAILED_STATE} POPULI_SETUP_REPEAT=
 }
 if [ -n "$POPULI_SETUP_REPEAT" ] && list_changes "$POPULI_SETUP_FOLDER" 2>/dev/null | read -r _; then
   echo 'populi: the setup will run before every command, because a container keeps nothing outside the folder' >&2
@@ -47,7 +58,7 @@ sync -f "$POPULI_SETUP_FOLDER" 2>/dev/null || sync 2>/dev/null
 sync "$POPULI_SETUP_FILE" 2>/dev/null
 # File times have steps of up to 10 ms, and tell the files of the setup from those of the command.
 sleep 0.02 2>/dev/null
-unset POPULI_SETUP POPULI_SETUP_NO_GPUS POPULI_SETUP_REPEAT POPULI_SETUP_FOLDER POPULI_SETUP_STATE POPULI_SETUP_FILE
+unset POPULI_SETUP POPULI_SETUP_AUTOMATIC POPULI_SETUP_NO_GPUS POPULI_SETUP_REPEAT POPULI_SETUP_FOLDER POPULI_SETUP_STATE POPULI_SETUP_FILE
 `
 
 /** A shell drops variables with names such as `my.opt`. Their values pass it under other names, and `env` sets them for the command. */
@@ -79,12 +90,11 @@ function withOwnCondaEnvironments(command: Command, folder: string, setup: strin
 export function wrapWithSetup(
   given: Command,
   folder: string,
-  { run, when, gpus }: NonNullable<UploadedFolder['setup']>,
+  { run, when, gpus, isAutomatic }: NonNullable<UploadedFolder['setup']>,
   copies: readonly string[] = [],
   isDue = false,
 ): Command {
   const command = withOwnCondaEnvironments(given, folder, run)
-  const file = setupFileOf(folder)
   const imageId = command.env['POPULI_IMAGE_ID']
   // The prefix invalidates the records of version 0.3, which did not check for changes to the container.
   const hash = createHash('sha256')
@@ -93,29 +103,39 @@ export function wrapWithSetup(
   for (const path of when) hash.update(`\0${path}\0`).update(contentIn(folder, path))
   const state = hash.digest('hex')
   // Check that the setup's files still exist: between commands, the copy keeps only machine-specific and uploaded files.
-  const [last, ...made] = contentIn(dirname(file), basename(file)).toString().trimEnd().split('\n')
+  const [last, ...made] = readSetupRecord(folder)
   const isWhole = last === state && made.every((name) => statOf(join(folder, name)) !== undefined)
-  if (!isDue && isWhole && !isReplaced(folder, made, when) && !isOverruled(folder, copies, state))
-    return command
+  if (!isDue && isWhole && !isReplaced(folder, made, when) && readClaim(folder) !== '') return command
+  claimForSetup(folder, copies, state)
   if (last !== '') writeFileSync(ensureSetupFile(folder), '')
   // A setup that has changed its container records this state instead, and therefore never counts as done.
   const repeatState = createHash('sha256').update(state).digest('hex')
+  const isUpdate = isState(last) && ![state, repeatState, FAILED_STATE].includes(last)
   const { aliases, script } = carryVariables(command.env)
   const env = {
     ...command.env,
     ...aliases,
     POPULI_SETUP: run,
+    ...(isAutomatic && { POPULI_SETUP_AUTOMATIC: isUpdate ? 'update' : 'install' }),
     ...(gpus === false && { POPULI_SETUP_NO_GPUS: '1' }),
     POPULI_SETUP_FOLDER: folder,
     POPULI_SETUP_STATE: last === repeatState ? repeatState : state,
     ...(imageId !== undefined && last !== repeatState && { POPULI_SETUP_REPEAT: repeatState }),
-    POPULI_SETUP_FILE: file,
+    POPULI_SETUP_FILE: setupFileOf(folder),
   }
   return { ...command, argv: ['/bin/sh', '-c', `${SCRIPT}${script}exec "$@"`, 'sh', ...command.argv], env }
 }
 
-export const hasSetupEnded = (folder: string): boolean =>
-  /^\w{64}\n/.test(contentIn(dirname(folder), basename(setupFileOf(folder))).toString())
+export const hasSetupEnded = (folder: string): boolean => isState(readSetupRecord(folder)[0])
+
+const isState = (line: string): boolean => /^\w{64}$/.test(line)
+
+/** @returns the state of the last setup, and the names that it has made. */
+function readSetupRecord(folder: string): [string, ...string[]] {
+  const text = contentIn(dirname(folder), basename(setupFileOf(folder))).toString()
+  const [state = '', ...made] = text.trimEnd().split('\n')
+  return [state, ...made]
+}
 
 /** Creates the setup record file if it is missing, so that it can be mounted into a container or sandbox. Returns its path. */
 export function ensureSetupFile(folder: string): string {
@@ -139,12 +159,29 @@ function isReplaced(folder: string, made: readonly string[], when: readonly stri
   )
 }
 
-/** Whether another setup has run in another copy since. It may have changed what both install outside the folder. */
-function isOverruled(folder: string, copies: readonly string[], state: string): boolean {
-  const readMs = (copy: string): number => statOf(setupFileOf(copy))?.mtimeMs ?? 0
-  const newest = copies.reduce((one, other) => (readMs(other) > readMs(one) ? other : one), folder)
-  const last = contentIn(dirname(newest), basename(setupFileOf(newest))).toString()
-  return /^\w{64}\n/.test(last) && !last.startsWith(state)
+/** This file has the state of the copy's last setup. Another setup empties it. */
+const claimFileOf = (copy: string): string => join(dirname(copy), STATE_FOLDER_NAME, 'setup-claim')
+
+const readClaim = (copy: string): string | undefined =>
+  tryOrUndefined(() => readFileSync(claimFileOf(copy), 'utf8'))
+
+/**
+ * Setups of one folder may install to the same places outside it. So one that begins outdates each different one, whether it succeeds or
+ * not. Of two that overlap, neither counts.
+ */
+function claimForSetup(folder: string, copies: readonly string[], state: string): void {
+  const rivals = copies.filter((copy) => copy !== folder && readClaim(copy) !== state)
+  for (const copy of rivals.filter((one) => readClaim(one) !== '')) {
+    try {
+      writeFileSync(claimFileOf(copy), '', { flush: true })
+    } catch (thrown) {
+      // The copy may have been evicted.
+      if ((thrown as NodeJS.ErrnoException).code !== 'ENOENT') throw thrown
+    }
+  }
+  const overlaps = rivals.some((copy) => readSetupRecord(copy)[0] === SETUP_RUNNING_MARKER)
+  mkdirSync(dirname(claimFileOf(folder)), { recursive: true })
+  writeFileSync(claimFileOf(folder), overlaps ? '' : state)
 }
 
 /** Uses `lstat`, so that dangling links are found too. */

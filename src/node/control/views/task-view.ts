@@ -163,7 +163,7 @@ export const taskSchema = z.object({
   secrets: optional(z.record(text, text).readonly()),
   /** Whether the command has a terminal. */
   terminal: optional(z.boolean()),
-  /** Whether somebody has worked inside the ended task, through a terminal or a connection. */
+  /** Whether somebody has worked inside the task, through a terminal, a connection, or any `exec` if it only waits. */
   wasEntered: optional(z.boolean()),
   /** The reason code for the task's current state or placement (docs/reference/reasons.md). */
   reason: absent(text),
@@ -475,6 +475,8 @@ export const runRequestSchema = z.object({
           run: withoutNul.min(1),
           when: z.array(withoutNul).readonly(),
           gpus: optional(z.boolean()),
+          /** It installs `node_modules` unasked, so the command also runs if it fails. */
+          isAutomatic: optional(z.boolean()),
         }),
       ),
       /** The path within the folder where the command writes its checkpoints. */

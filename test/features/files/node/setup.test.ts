@@ -2,8 +2,8 @@ import { spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, expect, test } from 'vitest'
-import { wrapWithSetup } from '../../../../src/features/files/node/setup.ts'
+import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { hasSetupEnded, wrapWithSetup } from '../../../../src/features/files/node/setup.ts'
 
 let workspace: string
 let copy: string
@@ -16,10 +16,10 @@ beforeEach(() => {
 afterEach(() => rmSync(workspace, { recursive: true, force: true }))
 
 /** Runs a shell command in a subfolder of the copy, as the guardian would. */
-function run(script: string, setup: string, when: readonly string[] = ['uv.lock']) {
+function run(script: string, setup: string, when: readonly string[] = ['uv.lock'], isAutomatic = false) {
   const argv: [string, ...string[]] = ['sh', '-c', script]
   const command = { argv, env: { STEPS: '3' }, cwd: join(copy, 'src') }
-  const wrapped = wrapWithSetup(command, copy, { run: setup, when: [...when] })
+  const wrapped = wrapWithSetup(command, copy, { run: setup, when: [...when], isAutomatic })
   const [program = '', ...args] = wrapped.argv
   const options = {
     cwd: command.cwd,
@@ -79,4 +79,70 @@ test('a variable whose name a shell refuses reaches the command', () => {
   } = wrapWithSetup(command, copy, { run: 'true', when: [] })
   const { stdout } = spawnSync(program, args, { env, encoding: 'utf8' })
   expect(stdout.match(/.*it's.*/g)).toEqual(["my.opt=it's $A"])
+})
+
+test('an automatic setup that fails lets the command run without earlier packages, and is tried again', () => {
+  const setup = 'test ! -e offline || exit 254; mkdir -p node_modules; cp uv.lock node_modules/lock'
+  const show = () => run('cat ../node_modules/lock || true', setup, ['uv.lock'], true)
+  expect(show().stdout).toBe('1')
+  writeFileSync(join(copy, 'uv.lock'), '2')
+  writeFileSync(join(copy, 'offline'), '')
+  expect(show()).toEqual({ status: 0, stdout: '', stderr: expect.stringContaining('runs without it') })
+  expect(hasSetupEnded(copy)).toBe(true)
+  rmSync(join(copy, 'offline'))
+  expect(show().stdout).toBe('2')
+})
+
+test('an automatic setup that fails spares the packages that a command has installed', () => {
+  mkdirSync(join(copy, 'node_modules/a'), { recursive: true })
+  for (let time = 1; time <= 2; time++)
+    expect(run('ls ../node_modules', 'exit 1', [], true)).toMatchObject({ status: 0, stdout: 'a\n' })
+})
+
+test('an automatic setup that is killed does not start the command', () => {
+  expect(run('echo never', 'exit 137', [], true)).toMatchObject({ status: 137, stdout: '' })
+})
+
+describe('copies whose setups install to the same place', () => {
+  const copyOf = (name: string) => join(workspace, 'copies', name, 'net')
+  const setup = { run: 'cp lock ../../place; ! grep -q bad lock', when: ['lock'] }
+
+  /** @returns a function that runs the command, and gives its output. */
+  function wrap(name: string, lock: string) {
+    mkdirSync(copyOf(name), { recursive: true })
+    writeFileSync(join(copyOf(name), 'lock'), lock)
+    const command = { argv: ['cat', '../../place'] as [string, string], env: {} }
+    const { argv, env } = wrapWithSetup(command, copyOf(name), setup, ['a', 'b'].map(copyOf))
+    const options = { cwd: copyOf(name), env: { ...process.env, ...env }, encoding: 'utf8' } as const
+    return Object.assign(() => spawnSync(argv[0], argv.slice(1), options).stdout, {
+      isDue: argv[0] !== 'cat',
+    })
+  }
+
+  test.each([
+    ['is evicted', '2', () => rmSync(join(copyOf('b'), '..'), { recursive: true })],
+    ['has failed', 'bad', () => undefined],
+  ])('a setup runs again after a different one whose copy %s', (_, lock, then) => {
+    wrap('a', '1')()
+    wrap('b', lock)()
+    then()
+    expect(wrap('a', '1')()).toBe('1')
+  })
+
+  test('of two different setups that overlap, neither counts', () => {
+    const slow = wrap('b', '2')
+    writeFileSync(join(copyOf('b'), '../setup'), 'begun\n')
+    wrap('a', '1')()
+    slow()
+    expect(wrap('a', '1')()).toBe('1')
+    expect(wrap('b', '2')()).toBe('2')
+  })
+
+  test('equal setups that overlap both count', () => {
+    const slow = wrap('b', '1')
+    writeFileSync(join(copyOf('b'), '../setup'), 'begun\n')
+    wrap('a', '1')()
+    slow()
+    expect([wrap('a', '1').isDue, wrap('b', '1').isDue]).toEqual([false, false])
+  })
 })
