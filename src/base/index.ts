@@ -124,6 +124,7 @@ export { formatMemory, formatSize, SIZE_UNITS } from './size-text.ts'
 export {
   CAUSED_BY_VARIABLE,
   isListed,
+  isPlaceholderCommand,
   kindOfView,
   SELF_TEST_ENV,
   TASK_KINDS,

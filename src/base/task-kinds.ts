@@ -88,3 +88,7 @@ export const traitsOfView = (view: ListedFacts): TaskTraits => TASK_KINDS[kindOf
 export function isListed({ listed }: TaskTraits, state: string): boolean {
   return listed === 'always' || (listed === 'unless stopped' && state !== 'cancelled')
 }
+
+/** Whether a command ends by waiting, as `sleep 8h` does. Such a task is there to be entered with ssh or `exec`. */
+export const isPlaceholderCommand = (argv: readonly string[]): boolean =>
+  /(^|[\s/;&])(sleep \S+|tail -[fF] \/dev\/null)$/.test(argv.join(' ').trimEnd())

@@ -14,6 +14,7 @@ import {
   isMemberWithoutProgram,
   mayStartNewAttempt,
   recordMeshCausedStop,
+  stayWhereEntered,
   waitsForDisk,
   withRestartRefusal,
 } from './beginning-again.ts'
@@ -60,6 +61,8 @@ export class AttemptResultHandler {
     const isFinal = isTaskEndingCause(outcome.cause) && (outcome.cause !== 'cancelled' || mayBeCancelled)
     if (!isFinal) attempt.change({ outcome })
     if (!isFinal && !attempt.mayExecute) return false
+    // A worker of version 0.6 reports this only now.
+    if (outcome.wasEntered) stayWhereEntered(recorder)
     const agoMs = this.ageOf(result)
     if (!isFinal && agoMs !== undefined) attempt.change({ isReportedLate: true })
     if (result.starts > 0) attempt.started(agoMs && agoMs + (outcome.ranMs ?? 0))

@@ -92,6 +92,17 @@ export function mayStartNewAttempt(record: TaskRecord, outcome?: Outcome): boole
 export const waitsForRequestedNode = ({ mayBind, attached, on, work }: TaskRecord): boolean =>
   mayBind === true && !attached && on !== undefined && !isInteractiveOrNested(work)
 
+/** Keeps a task on the machine that has the edits of its user, unless it was asked to move, with `--fallback local` or `--checkpoint`. */
+export function stayWhereEntered(recorder: TaskRecorder): void {
+  const { mayBind, attached, attempt, work, enteredOn } = recorder.record
+  const folder = uploadedFolderOf(work)
+  if (enteredOn !== undefined || attempt === undefined || mayBind !== true || attached) return
+  if (folder === undefined || folder.checkpoint !== undefined || isGroupRankWork(work)) return
+  recorder.update({ enteredOn: attempt.nodeId })
+  recorder.mustWrite()
+  recorder.addHistory({ detail: `it was entered, so it stays on ${attempt.nodeId}, where its edits are` })
+}
+
 /** Reasons that mean the machine was lost or restarted, as opposed to a user stopping the task. */
 const LOSSES: ReadonlySet<Reason | undefined> = new Set(['worker_lost', 'machine_slept', 'lease_expired'])
 

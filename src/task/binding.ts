@@ -8,6 +8,7 @@
 export const BIND_CAUSES = {
   fallback_wait: 'it was submitted with `--fallback wait`',
   named_node: 'it names that machine',
+  entered: 'the edits of those who have entered it are there',
   attached: 'the lease of its submitter is enough for an attached task',
   own_machine: 'it runs on the machine where it was submitted',
   unreliable_clock: 'leases cannot rely on the clock of that machine',
@@ -44,13 +45,20 @@ export function decideBindCause(
     fallback,
     on,
     attached,
-  }: { readonly fallback: string; readonly on?: string | undefined; readonly attached: boolean },
+    enteredOn,
+  }: {
+    readonly fallback: string
+    readonly on?: string | undefined
+    readonly attached: boolean
+    readonly enteredOn?: string | undefined
+  },
   { isAtHome, hasUnreliableClock, hasLeader, voters, hasOtherNode }: BindFacts,
 ): BindCause | undefined {
   // Check for an unreliable clock first: it is the only cause that also stops an attached task from moving to another machine.
   if (hasUnreliableClock && on === undefined && !isAtHome) return 'unreliable_clock'
   if (fallback === 'wait') return 'fallback_wait'
   if (on !== undefined) return 'named_node'
+  if (enteredOn !== undefined) return 'entered'
   if (attached) return 'attached'
   if (isAtHome) return 'own_machine'
   if (!hasLeader) return 'no_leader'

@@ -114,7 +114,7 @@ export {
   mergeDownloadStates,
 } from './task-folder.ts'
 export { findRankBlocker, formatGroupMachines, hasActiveGroupRound, listGroupRanks } from './task-group.ts'
-export { downloadsAfterCancel, kindOfTask, traitsOfTask, wasTaskEntered } from './task-kind.ts'
+export { downloadsAfterCancel, isPlaceholder, kindOfTask, traitsOfTask, wasTaskEntered } from './task-kind.ts'
 export {
   type Attempt,
   asksForResources,

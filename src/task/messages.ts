@@ -101,6 +101,8 @@ const started = z.object({
   bound: z.literal(true).optional(),
   /** Additive: the worker cannot renew its lease, and asks the submitter to bind the attempt. */
   unrenewed: z.literal(true).optional(),
+  /** Additive: somebody has worked inside the task. */
+  entered: z.literal(true).optional(),
   /** How long ago the command started. Set only if this message is sent late. Not in the legacy contract. */
   started_ago_ms: count.optional(),
 })
@@ -239,7 +241,7 @@ export const executionOutcomeSchema = z.object({
   isCancelledHere: z.literal(true).optional(),
   /** Additive: the command was stopped because the owner of the worker uses its GPU. */
   isYielded: z.literal(true).optional(),
-  /** Additive: a terminal or a connection has run inside the task. */
+  /** Additive: somebody has worked inside the task, through a terminal, a connection, or any `exec` if it only waits. */
   wasEntered: z.literal(true).optional(),
   /** Additive: the kernel ended the command for lack of memory. */
   outOfMemory: z.literal(true).optional(),

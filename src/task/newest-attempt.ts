@@ -57,7 +57,10 @@ export const needsNewPlacement = (
   record: TaskRecord,
   { runsNothing }: Pick<SubmitterNodeInfo, 'runsNothing'>,
 ): boolean =>
-  runsNothing || record.typedOn !== undefined || asksForResources(record) || isGroupRankWork(record.work)
+  runsNothing ||
+  (record.typedOn ?? record.enteredOn) !== undefined ||
+  asksForResources(record) ||
+  isGroupRankWork(record.work)
 
 export class NewestAttempt {
   private readonly recorder: TaskRecorder

@@ -45,7 +45,7 @@ const recordSchema = z.object({
   shared: sharedTaskMetadataSchema.optional(),
   /** Only in memory: the task still waits, and whatever runs for it has no results. */
   isPreparation: z.literal(true).optional(),
-  /** A terminal or a connection has run inside the task. */
+  /** Somebody has worked inside the task. */
   wasEntered: z.literal(true).optional(),
   state: z.enum(OFFER_STATES),
   stopCause: z.enum(Object.keys(STOP_CAUSE_OUTCOMES) as [StopCause, ...StopCause[]]).optional(),

@@ -152,6 +152,7 @@ export class OfferedTask {
     if (this.current.state !== 'running' || this.current.wasEntered) return
     this.current = { ...this.current, wasEntered: true }
     this.effects.push({ type: 'journal-later' })
+    this.reportStarted()
   }
 
   /** Repeats the last report. A submitter that was restarted or gave the attempt up answers `started` with a cancel. */
@@ -301,10 +302,15 @@ export class OfferedTask {
   }
 
   private reportStarted(more: { readonly unrenewed?: true } = {}): void {
-    const { pid, isBound, runs } = this.current
+    const { pid, isBound, wasEntered, runs } = this.current
     if (pid === undefined) return
     const start = runs.find(({ state }) => state === 'start')
-    const facts = { pid, ...(isBound && { bound: isBound }), ...this.age('started_ago_ms', start) }
+    const facts = {
+      pid,
+      ...(isBound && { bound: isBound }),
+      ...(wasEntered && { entered: wasEntered }),
+      ...this.age('started_ago_ms', start),
+    }
     this.send({ type: 'remote_task_started', ...this.attempt(), ...facts, ...more })
   }
 

@@ -34,6 +34,7 @@ import {
   isMemberWithoutProgram,
   isRestartForbidden,
   mayStartNewAttempt,
+  stayWhereEntered,
   waitsForRequestedNode,
 } from './beginning-again.ts'
 import { BoundAttempt } from './bound-attempt.ts'
@@ -435,6 +436,7 @@ export class SubmittedTask {
 
   private onStarted(message: TaskMessageOf<'remote_task_started'>): void {
     this.attempt.started(message.started_ago_ms)
+    if (message.entered === true) stayWhereEntered(this.recorder)
     if (message.unrenewed === true) this.bound.notRenewed()
     if (message.bound === true) {
       // Adopt the binding that the worker reports, even if it is not in the journal: a clone of this node may have made it.

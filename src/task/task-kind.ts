@@ -2,6 +2,7 @@
 
 import {
   CAUSED_BY_VARIABLE,
+  isPlaceholderCommand,
   isServer,
   type Resources,
   SELF_TEST_ENV,
@@ -33,14 +34,21 @@ export function kindOfTask({ work, demand, resources, schedule, model }: KindFac
 
 export const traitsOfTask = (task: KindFacts): TaskTraits => TASK_KINDS[kindOfTask(task)]
 
+export const isPlaceholder = ({ work }: KindFacts): boolean =>
+  isPlaceholderCommand((work && commandOf(work))?.argv ?? [])
+
 interface AttemptFacts {
   readonly outcome?: { readonly wasEntered?: true | undefined } | undefined
 }
-type TaskFacts = KindFacts & AttemptFacts & { readonly earlier?: readonly AttemptFacts[] | undefined }
+type TaskFacts = KindFacts &
+  AttemptFacts & {
+    readonly earlier?: readonly AttemptFacts[] | undefined
+    readonly enteredOn?: string | undefined
+  }
 
-/** Whether somebody has worked in an attempt of the task, through a terminal or a connection. Its files then have his edits. */
+/** Whether somebody has worked in an attempt of the task. Its files then have their edits. */
 export const wasTaskEntered = (task: TaskFacts): boolean =>
-  [task, ...(task.earlier ?? [])].some(({ outcome }) => outcome?.wasEntered)
+  task.enteredOn !== undefined || [task, ...(task.earlier ?? [])].some(({ outcome }) => outcome?.wasEntered)
 
 export const downloadsAfterCancel = (task: TaskFacts): boolean =>
   (wasTaskEntered(task) ? TASK_KINDS.shell : traitsOfTask(task)).filesAfterCancel === 'downloaded'

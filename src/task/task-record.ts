@@ -254,6 +254,8 @@ const recordSchema = z.object({
   on: z.string().optional(),
   /** The node on which the task must resume after that node's restart interrupted it. Only with `--fallback wait`. */
   returnsTo: z.string().optional(),
+  /** The node on which somebody has worked inside the task. The edits are there, so the task begins nowhere else. */
+  enteredOn: branded<NodeId>().optional(),
   demand: taskRequirementsSchema.default({}),
   /**
    * An attached task has a client reading its output, and holds a lease from its submitter as well as the authority's. A detached task

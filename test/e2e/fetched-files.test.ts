@@ -1,6 +1,7 @@
 /** Files that were fetched from a running task give way to its results, and survive its restart (P11). */
 
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+import { untilConnected } from './support/conditions.ts'
 import { TestMesh } from './support/mesh.ts'
 import { UserShell } from './support/user-shell.ts'
 import { isInstalled, TestWindow } from './support/window.ts'
@@ -8,7 +9,10 @@ import { isInstalled, TestWindow } from './support/window.ts'
 let mesh: TestMesh
 
 beforeAll(async () => {
-  mesh = await TestMesh.form(['desk', 'laptop', 'nas'], { POPULI_LEASE_TTL_MS: '30000' })
+  mesh = await TestMesh.form(['desk', 'laptop', 'nas'], (name) => ({
+    POPULI_LEASE_TTL_MS: '30000',
+    VOX_MESH_LABELS: name === 'laptop' ? '' : 'big',
+  }))
 })
 afterAll(() => mesh?.end())
 
@@ -112,3 +116,45 @@ it.each(['here', 'nas'])(
     expect((await user.does(`populi cancel ${id}; ${copy}`)).err).not.toContain('the server of task')
   },
 )
+
+/** Only desk and nas have this requirement, so the task can move between them. */
+async function submitMovable(user: UserShell, options: string, command: string) {
+  await user.does('echo submitted > notes')
+  const id = await user.out(`populi submit --files --keeper here --label big ${options} -- ${command}`)
+  await user.until(`populi task ${id} --json`, /"state": ?"running"/)
+  const { node } = JSON.parse(await user.out(`populi task ${id} --json`))
+  return { id, worker: mesh.get(node) }
+}
+
+it('3 real nodes: an entered task waits for its machine, and has its edits there', async () => {
+  const user = new UserShell(mesh.get('laptop'))
+  const { id, worker } = await submitMovable(user, '', 'sleep 8h')
+  await user.does(`populi exec ${id} -- sh -c 'echo edited > notes'`)
+  await worker.end('SIGTERM')
+  await user.until(`populi task ${id} --json`, /"state": ?"queued"/)
+  await worker.up()
+
+  await user.until(`populi exec ${id} -- cat notes`, /\w/)
+  expect(await user.out(`populi exec ${id} -- cat notes`)).toBe('edited')
+  expect(await user.out(`populi cancel ${id} >&2; cat notes*`)).toBe('edited')
+})
+
+it.each([
+  ['downloads the edits', `sleep 8h`, 'edited'],
+  ['names the files', `sh -c 'while sleep 1; do :; done'`, 'submitted'],
+])('3 real nodes: `files --get` %s that a task has left on another machine', async (_, command, notes) => {
+  const user = new UserShell(mesh.get('laptop'))
+  const { id, worker } = await submitMovable(user, '--fallback local', command)
+  onTestFinished(async () => void (await user.type(`populi cancel ${id}`)))
+  await user.does(`populi exec ${id} -- sh -c 'echo edited > notes'`)
+  await worker.end('SIGTERM')
+  await user.until(`populi exec ${id} -- cat notes`, 'submitted')
+  await worker.up()
+  await untilConnected(mesh.nodes)
+
+  const { out, err } = await user.type('populi files --get')
+  expect(out + err).toContain(`task ${id}, attempt 1 on ${worker.name}:`)
+  expect(await user.out('cat notes*')).toContain(notes)
+  const again = await user.does(`populi files ${id} --get`)
+  expect(again.err.includes(`populi files ${id} --attempt 1 --get`)).toBe(notes === 'submitted')
+})

@@ -514,3 +514,24 @@ it('3 voters: the output of an attempt that ends after its task has moved is kep
   const restarted = await scene.restart(task.task.taskId)
   expect(await printed(restarted, 1)).toBe(numbered(4))
 })
+
+it.each([
+  ['waits for its machine', ['sleep', '60000'], {}, true],
+  ['moves if it has checkpoints', ['sleep', '60000'], { checkpoint: 'ck' }, false],
+  ['moves if it does work of its own', ['lines', '60', '1000'], {}, false],
+])('3 voters: after an `exec` and a crash of its worker, a task %s', async (_, argv, more, stays) => {
+  await start()
+  const task = await running(argv, { folder: { path: '/notes', also: [], deletes: false, ...more } })
+  const worker = present(recordOf(task).attempt, 'an attempt').nodeId
+  const inside = `${task.task.taskId}-${recordOf(task).attempt?.leaseId}`
+  expect(await scene.finish(scene.submit(['sleep', '10'], { on: worker, inside }))).toMatchObject({
+    state: 'completed',
+  })
+  await run(2000)
+  expect(recordOf(task).attempt?.bound).toBe(stays ? 'entered' : undefined)
+  scene.mesh.kill(worker)
+  await run(20_000)
+  await scene.mesh.boot(worker)
+  await scene.finish(task)
+  expect(places(task).map((at) => at === worker)).toEqual([true, stays])
+})

@@ -174,7 +174,7 @@ export class TaskArrayDriver {
     if (this.record.array?.atOnce !== undefined) return false
     for (const member of this.members) {
       const { record } = member.task
-      const waitsAlone = isTaskOnHold(record) || record.returnsTo !== undefined
+      const waitsAlone = isTaskOnHold(record) || (record.enteredOn ?? record.returnsTo) !== undefined
       if (isPastPlacement(record) || (waitsAlone && record.isHeld !== true)) continue
       if (this.awaited !== member) void this.fillAfter(member)
       return true

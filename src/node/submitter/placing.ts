@@ -33,6 +33,7 @@ export type PlacementFields = Pick<
   | 'channel'
   | 'group'
   | 'returnsTo'
+  | 'enteredOn'
   | 'typedOn'
   | 'isFiller'
   | 'partOf'
@@ -50,7 +51,17 @@ function movesOf(about: PlacementFields): PlacementTask['moves'] {
 }
 
 export function buildPlacementTask(about: PlacementFields): PlacementTask {
-  const { taskId, returnsTo, on = returnsTo, work, demand, group, typedOn, isFiller } = about
+  const {
+    taskId,
+    returnsTo,
+    enteredOn,
+    on = enteredOn ?? returnsTo,
+    work,
+    demand,
+    group,
+    typedOn,
+    isFiller,
+  } = about
   const { resources = {} } = demand
   const imageOn = commandOf(work)?.image_build?.on
   return {

@@ -191,7 +191,7 @@ function earlierView({
   outcome,
   home,
 }: EarlierAttempt): NonNullable<TaskDetailView['earlierAttempts']>[number] {
-  if (outcome === undefined) return { attempt, node }
+  if (outcome === undefined) return { attempt, node, home }
   const { exitCode, signal, error, files } = outcome
   const end = error ?? (signal === undefined ? `exit code ${exitCode}` : `ended by ${signal}`)
   return { attempt, node, end, exitCode, files: files && toResultsCount(files), home }

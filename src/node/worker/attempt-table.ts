@@ -29,6 +29,13 @@ export class AttemptTable {
     return [...this.live].filter((one) => isInside(one, around))
   }
 
+  /** The live attempt inside which the given one runs. */
+  around(inner: WorkerAttempt): WorkerAttempt | undefined {
+    const { work } = inner.task.record
+    if (work === undefined || commandOf(work)?.inside === undefined) return undefined
+    return [...this.live].find((one) => isInside(inner, one))
+  }
+
   add(attempt: WorkerAttempt): void {
     const { submitter, record } = attempt.task
     this.byKey.set(attempt.key, attempt)
@@ -79,5 +86,5 @@ export class AttemptTable {
   }
 }
 
-export const isInside = ({ task: { record } }: WorkerAttempt, around: WorkerAttempt): boolean =>
+const isInside = ({ task: { record } }: WorkerAttempt, around: WorkerAttempt): boolean =>
   record.work !== undefined && commandOf(record.work)?.inside === executionIdOf(around.task.record)

@@ -61,7 +61,7 @@ export interface AttemptContext extends WorkerContext {
   readonly terminated: (attempt: WorkerAttempt) => void
   /** Called when the attempt has ended. Its result may not have reached the submitter yet. */
   readonly ended: (attempt: WorkerAttempt) => void
-  /** Called when a terminal or a connection has started, which may be inside another task. */
+  /** Called when a command has started, which may be inside another task. */
   readonly entered: (attempt: WorkerAttempt) => void
   /** Called when the attempt is finished and can be removed. */
   readonly forget: (attempt: WorkerAttempt) => void
@@ -498,7 +498,7 @@ export class WorkerAttempt {
       onProgress: (progress) => this.send({ type: 'remote_task_files', ...this.names(), ...progress }),
       onTerminated: () => context.terminated(this),
       onStarted: (pid) => {
-        if (this.isInteractive) context.entered(this)
+        context.entered(this)
         return this.handle({ type: 'started', pid, agoMs: since(this.earlier.startedAt) })
       },
       onEnded: (outcome) => {

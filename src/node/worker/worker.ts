@@ -26,6 +26,7 @@ import {
   decodeOfferRecord,
   decodeReadableRecords,
   functionCallOf,
+  isPlaceholder,
   type JournalStore,
   OfferedTask,
   type OfferRecord,
@@ -36,7 +37,7 @@ import {
   type TaskOfferEnvelope,
 } from '../../task/index.ts'
 import type { StopTimer } from '../transport/ports.ts'
-import { AttemptTable, isInside } from './attempt-table.ts'
+import { AttemptTable } from './attempt-table.ts'
 import { executionIdOf } from './execution-spec.ts'
 import { FinishedOfferCache } from './finished-offers.ts'
 import { OfferJournal } from './offer-journal.ts'
@@ -112,8 +113,10 @@ export class Worker {
         this.giveBack(attempt.task.record)
       },
       entered: (inner) => {
-        for (const one of this.attemptTable.live)
-          if (isInside(inner, one)) void one.handle({ type: 'entered' })
+        const around = this.attemptTable.around(inner)
+        // In a task that does work of its own, a plain `exec` is taken for a look at that work.
+        if (around && (inner.isInteractive || isPlaceholder(around.task.record)))
+          void around.handle({ type: 'entered' })
       },
       ended: (attempt) => {
         this.attemptTable.hasEnded(attempt)

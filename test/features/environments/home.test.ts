@@ -1,5 +1,6 @@
 /** Which environment a command gets, and what is recorded of it. */
 
+import { execSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { chmodSync, mkdirSync, mkdtempSync, realpathSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -64,6 +65,9 @@ test.each([
   ['./plain.sh', true],
   ['sh -c {}', true],
   ['nvidia-smi', false],
+  ['tail log', false],
+  ['sleep 8h', true],
+  ['tail -f /dev/null', true],
   ['python -m pip install six', false],
   ['python -m venv other', false],
 ])('with an active environment, `%s` gets it: %s', async (line, isGiven) => {
@@ -408,8 +412,26 @@ test.each([
   expect(withNodePackages(buildRequest(line)).folder?.setup).toBeUndefined()
   write({ 'p/node_modules/a/index.js': '' })
   expect(withNodePackages(buildRequest(line)).folder?.setup).toEqual(
-    run && { run: expect.stringMatching(run), when: ['package.json'] },
+    run && { run: expect.stringMatching(run), when: ['package.json'], isAutomatic: true },
   )
+})
+
+test.each([
+  ['node_modules/a/index.js', false],
+  ['node_modules/@a/b/index.js', false],
+  ['node_modules/a.js', false],
+  ['packages/b/node_modules/a/index.js', false],
+  ['node_modules/.gitkeep', true],
+])('if git tracks %s, a command of Node.js gets a setup: %s', (path, isGiven) => {
+  write({ 'p/package.json': '{}', 'p/node_modules/other/index.js': '', [`p/${path}`]: '' })
+  execSync(`git init -q && git add ${path}`, { cwd: join(root, 'p') })
+  expect(withNodePackages(buildRequest('node a')).folder?.setup !== undefined).toBe(isGiven)
+})
+
+test.each(['node_modules', 'node_modules/', './node_modules/a'])('--with %s rules out a setup', (path) => {
+  write({ 'p/package.json': '{}', 'p/node_modules/a/index.js': '' })
+  const folder = { path: join(root, 'p'), also: [path], deletes: false }
+  expect(withNodePackages(buildRequest('node a', { folder })).folder?.setup).toBeUndefined()
 })
 
 test('a failure in a build folder of this machine, or for the sources above it, names the cure', () => {

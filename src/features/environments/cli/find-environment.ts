@@ -6,6 +6,7 @@ import { basename, dirname, join, relative, resolve } from 'node:path'
 import {
   CodedError,
   ENVIRONMENT_TOOLS,
+  isPlaceholderCommand,
   LIMITS,
   type PythonEnvironment,
   tryOrUndefined,
@@ -82,9 +83,7 @@ export async function findEnvironment(
     named !== undefined
       ? resolve(cwd, named)
       : (asked ??
-        (isLeftToTool && !installsItself
-          ? undefined
-          : findByWords(shell, argv[0] ?? '', { ...command, words })) ??
+        (isLeftToTool && !installsItself ? undefined : findByWords(shell, argv, { ...command, words })) ??
         (ofUv && (words.includes('--no-sync') || !isCoveredByLock(shell, launcher)) ? ofUv : undefined))
   const python = tools.includes('uv') && { python: readUvPython(project) }
   if (installsItself || prefix === undefined) {
@@ -115,8 +114,13 @@ export async function findEnvironment(
   }
 }
 
-function findByWords(shell: Shell, program: string, { words, folders }: CommandWords): string | undefined {
+function findByWords(
+  shell: Shell,
+  argv: readonly string[],
+  { words, folders }: CommandWords,
+): string | undefined {
   const { cwd, env } = shell
+  const [program = ''] = argv
   const toPrefix = (path: string): string | undefined =>
     basename(dirname(path)) === 'bin' ? dirname(dirname(resolve(cwd, path))) : undefined
   const inPath = (env['PATH'] ?? '').split(':').map((one) => join(one, program))
@@ -144,7 +148,7 @@ function findByWords(shell: Shell, program: string, { words, folders }: CommandW
   const found = [
     typed,
     ...listPrefixes(activations),
-    ...(WITHOUT_PYTHON.test(program) ? [] : active),
+    ...(WITHOUT_PYTHON.test(program) && !isPlaceholderCommand(argv) ? [] : active),
     ...listPrefixes(programs),
   ].find(isEnvironment)
   if (found !== undefined || !words.includes('poetry')) return found

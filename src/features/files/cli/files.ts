@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
-import { CodedError, invalidInput, isAbridged, type TaskId } from '../../../base/index.ts'
+import { CodedError, invalidInput, isAbridged, LIMITS, type TaskId } from '../../../base/index.ts'
 import {
   addCommand,
   type Cli,
@@ -53,7 +53,12 @@ export function addFiles(cli: Cli, program: Command): void {
       else if (task === undefined)
         await (options.get && options.attempt === undefined ? getAllResults : showKept)(cli, options)
       else if (options.on !== undefined) await showKeptResults(cli, await cli.task(task), options)
-      else await showResults(cli, await cli.task(task, options.delete), options)
+      else {
+        const id = await cli.task(task, options.delete)
+        await showResults(cli, id, options)
+        if (options.get && options.attempt === undefined)
+          await getEarlierAttempts(cli, await cli.client.task(id))
+      }
     },
   })
     .argument('[task]', 'id or name of a task, or `last`')
@@ -152,20 +157,62 @@ async function getAllResults(cli: Cli, { on, delete: deletes }: FilesOptions): P
   if (deletes || on !== undefined)
     throw invalidInput(deletes ? '--delete' : '--on', '--get', 'one of the two')
   const [{ nodeId }, tasks] = await Promise.all([cli.client.status(), cli.client.tasks()])
-  const waiting = tasks
-    .filter((task) => (task.typedOn ?? nodeId) === nodeId && findWaitingResults(task, cli.io.now()))
+  const own = tasks
+    .filter((task) => (task.typedOn ?? nodeId) === nodeId)
     .toSorted((one, other) => one.createdUnixMs - other.createdUnixMs)
+  const waiting = own.filter((task) => findWaitingResults(task, cli.io.now()))
+  // One machine that is out of reach must not hold back the results on the others.
+  const report = async (thrown: unknown): Promise<undefined> => {
+    cli.exitCode = await reportError(thrown, cli, 'populi files')
+  }
+  for (const { taskId, folder } of waiting) {
+    if (!cli.json) await cli.io.stdout.write(`task ${taskId}, into ${printable(folder?.path ?? '')}:\n`)
+    await showResults(cli, taskId, { get: true }).catch(report)
+  }
+  let hasFound = waiting.length > 0
+  for (const { taskId } of own.filter((task) => mayHaveEarlierAttempts(task, cli.io.now()))) {
+    const detail = await cli.client.task(taskId).catch(report)
+    if (detail !== undefined && listUnfetchedAttempts(detail).length === 0) continue
+    hasFound = true
+    if (detail !== undefined) await getEarlierAttempts(cli, detail).catch(report)
+  }
   // A task at a keeper that is out of reach also reads as unfinished.
   const isOpen = tasks.some(({ folder, endedUnixMs }) => folder && endedUnixMs === undefined)
   const more = isOpen ? ' More may come from the unfinished tasks in `populi tasks`.' : ''
-  if (waiting.length === 0 && !cli.json)
-    await cli.io.stdout.write(`No results wait for this machine.${more}\n`)
-  for (const { taskId, folder } of waiting) {
-    if (!cli.json) await cli.io.stdout.write(`task ${taskId}, into ${printable(folder?.path ?? '')}:\n`)
-    // One machine that is out of reach must not hold back the results on the others.
-    await showResults(cli, taskId, { get: true }).catch(async (thrown: unknown) => {
-      cli.exitCode = await reportError(thrown, cli, 'populi files')
-    })
+  if (!hasFound && !cli.json) await cli.io.stdout.write(`No results wait for this machine.${more}\n`)
+}
+
+/** Lists of tasks lack the attempts. */
+function mayHaveEarlierAttempts(task: TaskView, nowUnixMs: number): boolean {
+  const { folder, source, restarts, node, state, endedUnixMs = nowUnixMs } = task
+  const isKept = source === undefined && nowUnixMs - endedUnixMs <= LIMITS.resultsKeptMs
+  return (
+    folder !== undefined && isKept && (restarts !== undefined || (node !== undefined && state === 'queued'))
+  )
+}
+
+/** An attempt whose worker has not reported may have files too. Those of a server are all in one copy. */
+const listUnfetchedAttempts = (task: TaskDetailView): readonly EarlierAttemptView[] =>
+  task.folder === undefined || task.restartsAlways
+    ? []
+    : (task.earlierAttempts ?? []).filter(
+        ({ end, files, home }) => !home && (end === undefined || files?.files),
+      )
+
+/** Downloads the edits that an entered task has left on another machine. The files of other attempts are unfinished work, and are only named. */
+async function getEarlierAttempts(cli: Cli, task: TaskDetailView): Promise<void> {
+  const { taskId, earlierAttempts = [], wasEntered } = task
+  for (const one of listUnfetchedAttempts(task)) {
+    const next = earlierAttempts.find(({ attempt }) => attempt > one.attempt) ?? task
+    const which = `task ${taskId}, attempt ${one.attempt} on`
+    const options = { get: true, attempt: one.attempt }
+    if (!wasEntered || one.end === undefined || next.node === one.node)
+      await cli.tell(`${which} ${printable(describeEarlierAttempt(task, one))}`)
+    else if (cli.json) await resultsOf(cli, taskId, options)
+    else {
+      await cli.io.stdout.write(`${which} ${printable(one.node)}:\n`)
+      await showResults(cli, taskId, options)
+    }
   }
 }
 
@@ -179,9 +226,8 @@ async function showResults(cli: Cli, id: TaskId, options: FilesOptions): Promise
   const isInterim = get && attempt === undefined && asked.state === 'running'
   const earlier = isInterim ? undefined : earlierMeant(detail, attempt)
   const isListed = !get && !deletes && !cli.json
-  const unfetched = (detail.earlierAttempts ?? []).filter(({ files, home }) => files?.files && !home)
   if (isListed)
-    for (const one of unfetched)
+    for (const one of listUnfetchedAttempts(detail))
       await cli.io.stdout.write(
         `attempt ${one.attempt} on ${printable(describeEarlierAttempt(detail, one))}\n`,
       )
