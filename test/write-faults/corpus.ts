@@ -12,4 +12,6 @@ export const CORPUS: readonly Partial<Search>[] = [
   { scenes: ['keeper'], ways: ['briefly'], matching: /^nas mkdir .*sent/ },
   // A keeper evicted the only copy of results that it could not log yet, to make space for its next command.
   { scenes: ['own-keeper'], ways: ['briefly', 'from-then-on'], matching: /^desk sql INSERT INTO results/ },
+  // An interrupted attempt that was collected late counted as the one that had ended last.
+  { scenes: ['restarted'], ways: ['briefly'], matching: /^desk mkdir .*held.*tree$/ },
 ]

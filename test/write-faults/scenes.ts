@@ -127,6 +127,29 @@ export const SCENES: Record<string, (user: User) => Promise<void>> = {
     await complete(user, task)
   },
 
+  /** Both attempts rewrite a submitted file. The user fetches the files of the first one when the second has completed. */
+  async restarted(user) {
+    const { world } = user
+    user.edit('state', 'submitted')
+    let isRebooted = false
+    const rewrite = (command: Command) => {
+      command.make('out/model')
+      command.write('state', isRebooted ? 'completed' : 'interrupted')
+      if (!isRebooted) command.runsMs = FOR_EVER_MS
+    }
+    const task = await user.submit('train', rewrite, { retries: 1 })
+    await untilRunning(user, task)
+    isRebooted = true
+    world.crash('desk')
+    await complete(user, task)
+    await user.followAdvice(task.taskId)
+    await world.heal()
+    await user.wait(task)
+    const [state, isCompleted] = [user.readFolder().get('state'), world.commands.at(-1)?.state === 'exited']
+    world.expect(state === 'completed' || !isCompleted, `the ${state} attempt has the name`)
+    for (const path of user.readFolder().keys()) if (path.startsWith('state.from-')) user.remove(path)
+  },
+
   async checkpoint(user) {
     const { world } = user
     let isFetched = false

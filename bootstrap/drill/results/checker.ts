@@ -84,6 +84,17 @@ export const checkNothingWaits = (job: CheckedJob): string[] =>
 export const checkAllAtHome = (job: CheckedJob): string[] =>
   complain('lost: no printed command fetches', listMissing(job, readExecutions(job.journal)))
 
+/** Holds whichever attempts have been fetched. */
+export function checkNames(job: CheckedJob): string[] {
+  const last = listFiles(readLastAttempts(job))
+  const usurpers = listFiles(readExecutions(job.journal)).filter(
+    ({ path, bytes, text }) =>
+      last.some((one) => one.path === path && one.text !== text) &&
+      readSignature(join(job.folder, path)) === `${bytes} ${text}`,
+  )
+  return complain('outdated: an earlier attempt has the name', usurpers)
+}
+
 /** A task ends as its command does, unless its worker was shut down or the task before it has failed. */
 export function checkEnd(job: CheckedJob): string[] {
   const { plan, end, earlier, wasInterrupted } = job

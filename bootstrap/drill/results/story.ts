@@ -1,7 +1,7 @@
 /** The steps of a round: jobs run under faults, the faults go, other tasks use the folders, and the user fetches what is missing. */
 import { z } from 'zod'
 import { becomes } from '../waiting.ts'
-import { checkAllAtHome, checkEnd, checkInputs, checkNothingWaits } from './checker.ts'
+import { checkAllAtHome, checkEnd, checkInputs, checkNames, checkNothingWaits } from './checker.ts'
 import type { Faults } from './faults.ts'
 import { Job } from './job.ts'
 import { FOLDERS, planNextJob } from './plan.ts'
@@ -80,7 +80,7 @@ async function fetchMissing(job: Job): Promise<readonly string[]> {
       for (const command of ['task', 'files', 'logs']) await job.type(command, taskId)
     for (const command of job.advice) await job.type(...command.split(' '))
   }
-  const lost = checkAllAtHome(job)
+  const lost = [...checkAllAtHome(job), ...checkNames(job)]
   if (lost.length > 0 || job.end?.state !== 'completed') return lost
   const code = await job.type('wait', job.id)
   return code === 0

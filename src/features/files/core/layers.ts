@@ -42,6 +42,7 @@ interface Layer {
   readonly deletes: boolean
   /** The task displaces the earlier results that it has deleted. */
   readonly displaces?: boolean | undefined
+  readonly isInterrupted?: boolean | undefined
   /** Merges two versions of a file if both only had lines appended. Otherwise returns `undefined`. */
   merge(current: FileEntry, result: FileEntry): FileEntry | undefined
   haveSameContent(current: FileEntry, result: FileEntry): boolean
@@ -182,6 +183,7 @@ export class LayeredFolder {
         target: 'input',
         source,
         deletes: layer.deletes,
+        isInterrupted: layer.isInterrupted === true,
         isInRewrittenFolder,
         isResult: isFile(current) ? current.isResult === true : this.versions.has(path),
         holder: this.pinned.get(path) ?? (this.versions.has(path) ? 'other' : 'submission'),
@@ -192,8 +194,8 @@ export class LayeredFolder {
       },
     )
     if (source === 'after' && notices.includes('stayed') && !layer.deletes) this.spared.add(path)
-    if (action === 'skip') return action
     if (notices.includes('collision')) this.collisions.add(path)
+    if (action === 'skip') return action
     if (notices.includes('hiddenEdit')) this.hiddenEdits.add(path)
     if ((source === 'after' || source === 'own') && (entry ?? current)?.kind !== 'folder')
       this.pinned.set(path, source)

@@ -33,9 +33,11 @@ export interface Versions {
  * - `own`: it was fetched early from this command. `lost_attempt`: the same, from an attempt whose files the command never had.
  * - `seen`: another command, and this one started with it. `unseen`: another command, whose version has a deferred successor.
  * - `later`: a command that was submitted later, and may have written the content of the base again.
+ * - `later_attempt`: the same task after a restart, whether or not that attempt has ended.
  * - `same_task`, `other`: any other result.
  */
-export type Writer = 'user' | 'own' | 'lost_attempt' | 'seen' | 'unseen' | 'later' | 'same_task' | 'other'
+export type Writer =
+  'user' | 'own' | 'lost_attempt' | 'later_attempt' | 'seen' | 'unseen' | 'later' | 'same_task' | 'other'
 
 /** Why a deletion of the command may count. */
 interface DeletionPolicy {
@@ -52,6 +54,8 @@ export interface HomePolicy extends DeletionPolicy {
   readonly displaces: boolean
   /** The command that wrote the local version has ended after this one. */
   readonly isOlder: boolean
+  /** The one of the two versions that is from an interrupted attempt, or from the earlier of two. It yields, whatever `isOlder` says (ADR 0134). */
+  readonly interrupted: 'result' | 'local' | undefined
   /** No other machine may write there, as in `.git`. */
   readonly isForbidden: boolean
   /** The name is that of a file which populi or git reads. */
@@ -96,6 +100,8 @@ export interface InputPolicy extends DeletionPolicy {
   readonly isSubmittedCode: boolean
   /** The local version is a result that the user has not edited. */
   readonly isResult: boolean
+  /** The result is from an interrupted attempt, and may arrive long after those of later ones. */
+  readonly isInterrupted: boolean
   /** `false` for a task of version 0.4, whose running attempts must keep the inputs that they were given. */
   readonly buildsOnOthers: boolean
   /** The result is a folder that is new, or has a new mode. */
@@ -156,6 +162,7 @@ const decide = (action: Decision['action'], ...notices: (PathNotice | false | un
 
 const isFetchedEarly = (writer: Writer): boolean => writer === 'own' || writer === 'lost_attempt'
 const isOfOtherTask = (writer: Writer): boolean => writer === 'later' || writer === 'other'
+const isOfSameTask = (writer: Writer): boolean => writer === 'same_task' || writer === 'later_attempt'
 
 /** A link such as `latest` holds no data, and each command points it at its own files. */
 const isPointer = ({ local, result }: Versions): boolean => local === 'link' && result === 'link'
@@ -163,7 +170,7 @@ const isPointer = ({ local, result }: Versions): boolean => local === 'link' && 
 function hasSeenLocal(versions: Versions, { writer }: HomePolicy): boolean {
   if (versions.local !== 'file' && versions.local !== 'link') return false
   if (isFetchedEarly(writer) || writer === 'seen') return true
-  return writer !== 'later' && writer !== 'unseen' && versions.isLocalAsBase()
+  return writer !== 'later' && writer !== 'later_attempt' && writer !== 'unseen' && versions.isLocalAsBase()
 }
 
 const hasProbablySeenLocal = (home: HomePolicy): boolean =>
@@ -184,7 +191,8 @@ function reconcileFile(versions: Versions, home: HomePolicy): Decision {
   const stale = (): PathNotice | false => home.use() === 'reads' && 'stale'
   // The command has overwritten this very version, as it would have here.
   if (isSeen && writer !== 'lost_attempt' && !isBlocked() && !home.steers()) return decide('take', stale())
-  if (isPointer(versions) && isOfOtherTask(writer) && !home.steers()) return decide('take')
+  const yields = !isSeen && home.interrupted === 'result'
+  if (isPointer(versions) && isOfOtherTask(writer) && !yields && !home.steers()) return decide('take')
   // Here, both would have appended to the same file.
   const merge = isSeen || writer === 'unseen' || isBlocked() ? undefined : versions.merge()
   const dropped = merge?.dropsLines && 'deduplicated'
@@ -203,6 +211,8 @@ function reconcileFile(versions: Versions, home: HomePolicy): Decision {
     return isSeen && writer !== 'lost_attempt' && home.mayDefer()
       ? { ...decide('defer'), because: 'open' }
       : conflict(versions, home)
+  // An interrupted attempt only adds its lines. Its other versions must be in sight, because the user has asked for them.
+  if (yields && merge === undefined) return conflict(versions, home)
   // The result has every byte of the local file. A file that is shorter than the base was cut on purpose.
   if (relation === 'beginning_of_result' && (isSeen || home.mayHaveGrown))
     return decide('take', dropped, stale())
@@ -218,19 +228,20 @@ function displaceUnseen(
   stale: () => PathNotice | false,
 ): Decision | undefined {
   const { base, local, database } = versions
-  const { writer, displaces } = home
+  const { writer, displaces, interrupted } = home
   // Without its ignore file, a folder would upload what the user has excluded.
   if (home.isConfig || database === 'kept') return undefined
   const isOfDatabase = (): boolean => database !== undefined || versions.isDatabase()
   // It is very likely the base, but nothing proves that.
   if (hasProbablySeenLocal(home)) return decide('displace', 'displaced', stale())
   // The command that ends last has the name. Two databases each have rows that the other lacks.
-  const isCollision = local === 'file' && (isOfOtherTask(writer) || writer === 'same_task')
-  if (displaces && isCollision) {
-    if (isOfDatabase() || home.wasEdited()) return undefined
-    // The files of an earlier attempt come only if the user asks for them, and must then be in sight.
-    if (home.isOlder && writer === 'same_task') return undefined
-    return home.isOlder ? decide('save', 'collided') : decide('displace', 'collided', stale())
+  const isCollision =
+    (local === 'file' || (interrupted && isPointer(versions))) &&
+    (isOfOtherTask(writer) || isOfSameTask(writer))
+  if (isCollision && (displaces || interrupted)) {
+    if (isOfDatabase() || home.wasEdited() || interrupted === 'result') return undefined
+    if (interrupted === 'local' || !home.isOlder) return decide('displace', 'collided', stale())
+    return writer === 'same_task' ? undefined : decide('save', 'collided')
   }
   // It is the output of a trial, which the command was not given. Beside its successor, a database would lose its journals.
   const isTrial = base === undefined && home.isLeftOut() && (displaces || !isOfDatabase())
@@ -297,7 +308,7 @@ function conflict({ base, local, result }: Versions, home: HomePolicy): Decision
     return home.use() === 'writes' ? 'open' : undefined
   }
   const isCollision =
-    local === 'file' && (isOfOtherTask(writer) || writer === 'unseen' || writer === 'same_task')
+    local === 'file' && (isOfOtherTask(writer) || writer === 'unseen' || isOfSameTask(writer))
   return { ...decide('beside', isCollision && 'collision'), because: explain() }
 }
 
@@ -334,6 +345,9 @@ function reconcileInput(versions: Versions, input: InputPolicy): Decision {
     !versions.isLocalAsBase() &&
     versions.relation() !== 'same' &&
     'collision'
+  // An interrupted attempt replaces no result that it has not seen, unless the task has asked only for its files.
+  const isRival = isNamed ? holder === 'after' || holder === 'own' : input.isResult
+  if (input.isInterrupted && isRival && !versions.isLocalAsBase()) return decide('skip', collision())
   // The user has asked for these results, so they outrank even an edit.
   if (isNamed)
     return decide('take', collision(), edit && (local !== undefined || result === 'file') && 'hiddenEdit')

@@ -37,6 +37,7 @@ import {
   isDiskError,
   isFinal,
   isGroupRankWork,
+  isTaskEndingCause,
   type ResultSummary,
   type TaskRecord,
   uploadedFolderOf,
@@ -324,6 +325,7 @@ export class SubmitterFiles implements ResultDownloadService {
   ): Promise<Receipt> {
     const attempt = of ?? present(record.attempt, 'the attempt of a task that has ended')
     const execution = resultsIdOf(record, attempt)
+    const isInterrupted = of !== undefined || !isTaskEndingCause(record.outcome?.cause ?? 'exited')
     const { from } = await requestFileTree(
       this.init,
       attempt.peer,
@@ -332,7 +334,7 @@ export class SubmitterFiles implements ResultDownloadService {
     )
     return this.init.client.call(
       'bringHome',
-      { ...originOf(record, attempt), ...how, execution, from },
+      { ...originOf(record, attempt), ...how, isInterrupted, execution, from },
       { report },
     )
   }

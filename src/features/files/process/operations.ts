@@ -447,6 +447,7 @@ export const FILES_PROCESS_OPERATIONS = {
       kind: z.enum(['final', 'interim', 'partial']).optional(),
       /** Set if the files come from this earlier attempt. */
       earlierAttempt: z.number().optional(),
+      isInterrupted: z.boolean().optional(),
       /** The files come from the copy of a command that still runs. */
       isRunning: z.boolean().optional(),
       /** Downloads only the smallest files, up to this size in all. */

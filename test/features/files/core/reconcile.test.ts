@@ -49,7 +49,17 @@ const rarely = fc.constantFrom(false, false, false, true)
 
 /** A new fact does not compile without its line here. The two that are left out follow from the texts. */
 const HOME_FACTS = {
-  writer: fc.constantFrom('user', 'own', 'lost_attempt', 'seen', 'unseen', 'later', 'same_task', 'other'),
+  writer: fc.constantFrom(
+    'user',
+    'own',
+    'lost_attempt',
+    'later_attempt',
+    'seen',
+    'unseen',
+    'later',
+    'same_task',
+    'other',
+  ),
   use: fc.constantFrom('none', 'none', 'reads', 'writes'),
   isForbidden: rarely,
   isProtected: rarely,
@@ -59,6 +69,7 @@ const HOME_FACTS = {
   isLeftOut: fc.boolean(),
   isMirrored: fc.boolean(),
   isOlder: fc.boolean(),
+  interrupted: fc.constantFrom(undefined, undefined, 'result', 'local'),
   isInRewrittenFolder: fc.boolean(),
   mayDefer: fc.boolean(),
   mayAppend: fc.boolean(),
@@ -193,12 +204,24 @@ test('only `--delete` deletes a file of the user, and nothing of his is displace
   )
 })
 
+test('an interrupted attempt replaces nothing of a later one, and only adds lines', async () => {
+  await fc.assert(
+    fc.property(cases, (one) => {
+      fc.pre(one.local !== undefined && one.local !== FOLDER)
+      const { local } = applyAtHome({ ...one, writer: 'later_attempt', interrupted: 'result' })
+      return local === one.local || local === describeCase(one).merged
+    }),
+    RUNS,
+  )
+})
+
 const INPUT_FACTS = {
   source: fc.constantFrom('after', 'own', 'earlier', 'later'),
   holder: fc.constantFrom('submission', 'after', 'own', 'other'),
   edit: fc.constantFrom(undefined, 'appended', 'rewritten'),
   isSubmittedCode: fc.boolean(),
   isResult: fc.boolean(),
+  isInterrupted: rarely,
   buildsOnOthers: fc.boolean(),
   changesFolder: fc.boolean(),
   deletes: fc.boolean(),
@@ -210,7 +233,8 @@ test('a waiting task gets the files of `--after`, keeps its code, and loses a fi
     fc.property(fc.record({ ...VERSIONS, ...INPUT_FACTS }), (one) => {
       const policy = { ...one, target: 'input', changesFolder: () => one.changesFolder } as const
       const isSkipped = reconcile(describeCase(one).versions, policy).action === 'skip'
-      if (kindOf(one.result) === 'file' && one.source === 'after') return !isSkipped
+      if (kindOf(one.result) === 'file' && one.source === 'after')
+        return !isSkipped || (one.isInterrupted && (one.holder === 'after' || one.holder === 'own'))
       if (one.database !== undefined || kindOf(one.local) !== 'file') return true
       const mustStay =
         (one.source === 'later' && one.isSubmittedCode) ||
@@ -248,7 +272,7 @@ const PLAIN: Case = {
     isOnlyTouched: false,
   },
   ...{ isOlder: false, isInRewrittenFolder: false, mayAppend: false, mayCountTwice: false, mayEnter: false },
-  ...{ resemblesBase: false, wasEdited: false, displaces: true },
+  ...{ resemblesBase: false, wasEdited: false, displaces: true, interrupted: undefined },
   base: 'x',
   local: 'x',
   result: 'y',
@@ -307,6 +331,9 @@ test.each<[InputPolicy['source'], InputPolicy['holder'], [Text, Text, Text], Par
   ['earlier', 'after', ['x', 'x', 'y'], {}, 'skip'],
   ['earlier', 'own', ['x', 'x', 'y'], {}, 'take'],
   ['earlier', 'own', ['x', 'x', 'y'], { buildsOnOthers: false }, 'skip'],
+  ['after', 'after', ['x', 'z', 'y'], { isInterrupted: true }, 'skip'],
+  ['after', 'other', ['x', 'z', 'y'], { isInterrupted: true, isResult: true }, 'take'],
+  ['earlier', 'other', ['x', 'z', 'y'], { isInterrupted: true, isResult: true }, 'skip'],
   ['later', 'own', ['x', 'x', 'y'], {}, 'take'],
   ['later', 'own', ['x', 'z', 'y'], {}, 'skip'],
   ['later', 'submission', [undefined, undefined, 'y'], {}, 'take'],
@@ -328,6 +355,7 @@ test.each<[InputPolicy['source'], InputPolicy['holder'], [Text, Text, Text], Par
       isSubmittedCode: false,
       buildsOnOthers: true,
       isResult: false,
+      isInterrupted: false,
       deletes: true,
       isInRewrittenFolder: false,
       changesFolder: () => false,

@@ -172,6 +172,46 @@ test.each(['in order', 'the other way round'])(
   },
 )
 
+const FIRST = { kind: 'partial', earlierAttempt: 1, attempts: { first: 1, last: 1 } } as const
+const SECOND = { attempts: { first: 2, last: 2 } }
+
+test.each<[string, object, object]>([
+  ['the next attempt', { ...FIRST, isInterrupted: true }, SECOND],
+  ['the next attempt, behind a keeper of version 0.6', FIRST, SECOND],
+  [
+    'the next attempt, with --keep-beside',
+    { ...FIRST, isInterrupted: true },
+    { ...SECOND, keepsBeside: true },
+  ],
+  ['another task', { isInterrupted: true }, {}],
+])('an interrupted attempt that is collected last leaves the name to %s', async (_, ofFirst, ofSecond) => {
+  for (const isFetchedFirst of [false, true]) {
+    const mesh = new Household()
+    write(mesh.folder, { state: 'submitted' })
+    const first = await mesh.begin('attic', await mesh.submit())
+    const second = await mesh.begin(
+      'nas',
+      'attempts' in ofSecond ? { task: first.task } : await mesh.submit(),
+    )
+    write(first.folder, { state: 'completed, or so it seems' })
+    write(second.folder, { state: 'completed' })
+    await mesh.end(second)
+    const collectedMs = Date.now() + 1
+    do chmodSync(join(first.folder, 'state'), 0o644)
+    while (statSync(join(first.folder, 'state')).ctimeMs < collectedMs)
+    await mesh.end(first)
+    const fetchFirst = () => mesh.fetch(first, { ...ofFirst, execution: 'first', keepsSnapshot: true })
+
+    if (isFetchedFirst) await fetchFirst()
+    await mesh.fetch(second, { ...ofSecond, keepsSnapshot: true })
+    if (isFetchedFirst) await restore(mesh, Number(second.task))
+    else await fetchFirst()
+
+    const { state, ...others } = textsOf(mesh.folder)
+    expect([state, Object.values(others)]).toEqual(['completed', ['completed, or so it seems']])
+  }
+})
+
 test('an edit that a later command has gone on from is not displaced by an earlier one', async () => {
   const mesh = new Household()
   write(mesh.folder, { code: 'old' })

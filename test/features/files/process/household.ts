@@ -110,8 +110,9 @@ export class Household {
     {
       deletes = false,
       isReleased = true,
+      keepsSnapshot = false,
       ...more
-    }: { isReleased?: boolean } & Partial<FilesOpRequest<'bringHome'>> = {},
+    }: { isReleased?: boolean; keepsSnapshot?: boolean } & Partial<FilesOpRequest<'bringHome'>> = {},
   ): Promise<Receipt> {
     const request = {
       task,
@@ -128,7 +129,7 @@ export class Household {
       this.call('desk', 'bringHome', { ...request, from }),
     )
     if (isReleased) await this.call(worker, 'acknowledge', { execution: task })
-    if (more.bytesMax === undefined) await this.call('desk', 'forget', { task })
+    if (more.bytesMax === undefined && !keepsSnapshot) await this.call('desk', 'forget', { task })
     return home
   }
 

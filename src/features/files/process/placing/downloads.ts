@@ -294,7 +294,8 @@ export class Downloads {
   }
 
   describe(
-    request: Omit<FilesOpRequest<'placeCheckpoints'>, 'below'> & { readonly deletes?: boolean },
+    request: Omit<FilesOpRequest<'placeCheckpoints'>, 'below'> &
+      Partial<Pick<Result, 'deletes' | 'isInterrupted'>>,
     kind: Result['kind'],
     id: string,
     { entries, deleted, about }: Arrived,
@@ -316,6 +317,7 @@ export class Downloads {
       node,
       deletes,
       ...(!keepsBeside && { displaces: true }),
+      ...(request.isInterrupted && { isInterrupted: true }),
       mayOverlap: false,
       ...(sharedBy ? { copy: { of: 'array', id: sharedBy, basis: about?.basis } } : attempts && { attempts }),
       ...(about?.folderTimes && { folderTimes: about.folderTimes }),

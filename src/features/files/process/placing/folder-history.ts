@@ -6,6 +6,7 @@ import {
   type Entry,
   type FileEntry,
   type FileStamps,
+  type HomePolicy,
   haveSameStamps,
   isFile,
   type Writer,
@@ -25,7 +26,7 @@ import { hashedName } from '../transfer/blocks.ts'
 
 export type ResultSource = Pick<
   Result,
-  'kind' | 'task' | 'node' | 'attempts' | 'copy' | 'order' | 'mayOverlap'
+  'kind' | 'task' | 'node' | 'attempts' | 'isInterrupted' | 'copy' | 'order' | 'mayOverlap'
 > & {
   /** The task has `--live`, so a program here may follow its files. */
   readonly growsInPlace?: boolean
@@ -61,15 +62,29 @@ export class FolderHistory {
       !!origin && isFile(base) && haveSameStamps(origin, base)
     if (deferred && isUneditedResult(deferred, now)) return isBase(deferred.entry) ? 'seen' : 'unseen'
     if (placed === undefined || !isUneditedResult(placed, now)) return 'user'
+    if (this.countAttemptsSince(placed) < 0) return 'later_attempt'
     if (this.isOwn(placed)) {
-      const { attempt } = placed
-      const isLost =
-        attempts && attempt !== undefined && (attempt < attempts.first || attempt > attempts.last)
+      const isLost = attempts && placed.attempt !== undefined && placed.attempt < attempts.first
       return isLost ? 'lost_attempt' : 'own'
     }
     if (isBase(placed.origin)) return 'seen'
     if (placed.task === task) return 'same_task'
     return placed.origin && this.isSubmittedLater(placed.task) ? 'later' : 'other'
+  }
+
+  findInterrupted(path: string, writer: Writer): HomePolicy['interrupted'] {
+    const placed = this.placed.get(path)
+    if (placed === undefined || writer === 'user') return undefined
+    const lead =
+      this.countAttemptsSince(placed) ||
+      Number(placed.isInterrupted === true) - Number(this.source.isInterrupted === true)
+    return lead < 0 ? 'result' : lead > 0 ? 'local' : undefined
+  }
+
+  /** Negative for a file of a later attempt, and 0 for one of another task. */
+  private countAttemptsSince({ task, attempt }: PlacedResult): number {
+    const { source } = this
+    return task === source.task && source.attempts && attempt ? source.attempts.last - attempt : 0
   }
 
   /** Whether a file was fetched early from this task, or from the copy that it shares with other members of its array. */
@@ -118,7 +133,7 @@ export class FolderHistory {
 
   save(): void {
     const { store, folder, source } = this
-    const { task, node } = source
+    const { task, node, isInterrupted } = source
     const stamps = (path: string): FileStamps => stampsOf(lstatSync(`${folder}/${path}`))
     for (const { path } of this.written) this.removeSuperseded(path)
     for (const [entry, as] of this.newlyDeferred) {
@@ -141,7 +156,13 @@ export class FolderHistory {
       deleted: readonly string[] = [],
     ): void => {
       const origins = entries.map((one) => [one.path, isFile(one) && !isEarly ? one : undefined] as const)
-      const by = { task, node, attempt: source.attempts?.last, early: isEarly ? early : undefined }
+      const by = {
+        task,
+        node,
+        attempt: source.attempts?.last,
+        isInterrupted,
+        early: isEarly ? early : undefined,
+      }
       store.placed.track(
         folder,
         new Map([...deleted.map((path) => [path, undefined] as const), ...origins]),

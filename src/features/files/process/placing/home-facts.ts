@@ -166,6 +166,7 @@ export class HomeFacts {
         displaces,
         isInRewrittenFolder: this.isRewritten(path, here?.isDirectory() === true),
         isOlder: isFile(entry) && entry.ctimeMs < (placed?.origin?.ctimeMs ?? 0),
+        interrupted: history?.findInterrupted(path, writer),
         wasEdited: () => history?.wasEditedSinceSubmission(path) === true,
         resemblesBase: () =>
           isFile(base) &&

@@ -10,6 +10,7 @@ interface ResultMaker {
   readonly task: string
   readonly node: string
   readonly attempt?: number | undefined
+  readonly isInterrupted?: boolean | undefined
   /** The array of the task, if that may share its copy. */
   readonly array?: string | undefined
   /**
@@ -31,7 +32,7 @@ export interface PlacedResult extends ResultMaker {
 export type PlacedResultsByPath = ReadonlyMap<string, PlacedResult>
 
 /** The released format. An early file has a negative `task`. Inode 0 stands for a folder or an unknown origin, and -1 for a deletion. */
-interface Row extends Pick<ResultMaker, 'node' | 'attempt' | 'array'> {
+interface Row extends Pick<ResultMaker, 'node' | 'attempt' | 'isInterrupted' | 'array'> {
   readonly local: FileStamps
   readonly origin: FileStamps
   readonly task: number
@@ -48,12 +49,14 @@ function decodeRow({ local, origin, task, isMirrored, ...rest }: Row): PlacedRes
   }
 }
 
-function encodeRow({ local, origin = NO_STAMPS, task, early, node, attempt, array }: PlacedResult): Row {
+function encodeRow(result: PlacedResult): Row {
+  const { local, origin = NO_STAMPS, task, early, node, attempt, isInterrupted, array } = result
   const stamps = typeof local === 'object' ? local : { ...NO_STAMPS, ino: local === 'folder' ? 0 : -1 }
   return {
     task: (early ? -Number(task) : Number(task)) || 0,
     node,
     attempt,
+    isInterrupted,
     array,
     ...(early === 'mirrored' && { isMirrored: true }),
     local: stampsOf(stamps),

@@ -140,6 +140,8 @@ export const resultSchema = z.object({
   sharedCopy: z.object({ array: id, basis: z.string().optional() }).optional(),
   /** Attempt `last` made the result, and had the files of the attempts since `first`. */
   attempts: z.object({ first: number, last: number }).optional(),
+  /** The attempt has ended with its machine or its lease. Absent before version 0.7. */
+  isInterrupted: z.boolean().optional(),
   poolCopy: z.string().optional(),
   /** `seen` is a manifest of the file versions that the command started with. `hashes` adds SHA-256 where `stat` values are not enough. */
   seen: bytesSchema,
