@@ -10,6 +10,7 @@ import {
   preparePerLineCommand,
 } from '../node/task-options/index.ts'
 import type { Cli } from './command.ts'
+import { listMisreadAxis } from './grid-forms.ts'
 import { checkNodeSupportsOptions, isOlderNode } from './older-node.ts'
 import { listGivenOptions } from './options.ts'
 import { formatReasonWithCode } from './render/task.ts'
@@ -58,6 +59,7 @@ export async function applyArrayOptions(
   })
   if (grid !== undefined) {
     const whole = { ...request, array: { ...buildGrid(grid), ...limits } }
+    await cli.notices.print(grid.flatMap(listMisreadAxis))
     if (!hasCommand) return whole
     checkGrid(whole)
     await cli.notices.print(listUnknownName(request.argv, grid))

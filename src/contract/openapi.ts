@@ -91,7 +91,7 @@ function operation(route: LegacyRoute): JsonSchemaObject {
 
 const { unauthorized, untrustedNode, otherHost, contentType, bodyTooLarge, notJson, wrongShape } =
   COMMON_ERROR_RESPONSES
-const { tooLargeForMesh, tooMany, notNow, notHere, defect } = COMMON_ERROR_RESPONSES
+const { tooLargeForMesh, tooMany, notNow, switchedOff, notHere, defect } = COMMON_ERROR_RESPONSES
 
 /** Error responses shared by all routes that take a token or a body. Routes include them by `$ref`. */
 const COMMON = {
@@ -102,7 +102,7 @@ const COMMON = {
   WrongShape: [wrongShape],
   TooOften: [tooMany],
   Defect: [defect],
-  NotNow: [notNow, notHere],
+  NotNow: [notNow, switchedOff, notHere],
 } as const satisfies Readonly<Record<string, readonly LegacyErrorResponse[]>>
 
 const commonResponses = (): JsonSchemaObject =>

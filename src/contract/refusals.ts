@@ -43,6 +43,11 @@ export const COMMON_ERROR_RESPONSES = {
   tooMany: legacyErrorResponse(429, 'populi: too many requests from this address'),
   /** The mesh is temporarily unavailable. Clients do not treat a 503 as a lost lease. */
   notNow: legacyErrorResponse(503, 'populi: the mesh cannot answer now, try again'),
+  /** Clients repeat the request, and so go on when the switch is turned on again. */
+  switchedOff: legacyErrorResponse(
+    503,
+    'populi: this route is switched off on this machine, `populi switch` there shows why',
+  ),
   /** Returned by a machine without the admin role, because only admins serve legacy clients. */
   notHere: unconfigured(
     'populi: the role of this machine does not allow this request, use the address of a machine with the role admin',

@@ -89,6 +89,7 @@ export function buildLegacyErrorReply(
   const expected = refusals[error.code]
   if (expected !== undefined) return refusalReply(expected)
   if (error.code === 'role.not_allowed') return refusalReply(COMMON_ERROR_RESPONSES.notHere)
+  if (error.code === 'switch.off') return refusalReply(COMMON_ERROR_RESPONSES.switchedOff)
   if (error.httpStatus === 413) return refusalReply(COMMON_ERROR_RESPONSES.tooLargeForMesh)
   if (NOT_NOW.has(error.httpStatus)) return refusalReply(COMMON_ERROR_RESPONSES.notNow)
   logger.error({ err: thrown }, 'http handler failed')

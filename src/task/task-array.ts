@@ -10,6 +10,7 @@ import {
   formatGridValues,
   formatRanges,
   type IntegerRanges,
+  printable,
   splitGridLine,
 } from '../base/values/index.ts'
 import type { Usage } from './messages.ts'
@@ -151,7 +152,7 @@ function memberEnded(
   if (folder && home && node) recorder.update({ folder: addMemberDownload(folder, node, home) })
   recorder.mustWrite()
   const line = before.lines === undefined ? '' : ` ${JSON.stringify(arrayMemberLabelAt(before, position))}`
-  print(recorder, `${index}${line}: ${how}${describeConflicts(home)}`)
+  print(recorder, `${index}${printable(line)}: ${how}${describeConflicts(home)}`)
 }
 
 function sumUsage(one: Usage, other: Usage = { cpuMs: 0 }): Usage {

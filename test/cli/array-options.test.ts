@@ -141,3 +141,37 @@ it('--max-args gives a member fewer lines if they would be too long', async () =
   )
   expect(array?.lines?.map((line) => line.split('\0').length)).toEqual([131, 69])
 })
+
+it.each([
+  ['lr=0.1,0.01,bs=16,32', '--grid lr=0.1,0.01 --grid bs=16,32'],
+  ['lr=0.1,0.01 bs=16', '--grid lr=0.1,0.01 --grid bs=16'],
+  ['lr=0.1 0.01', '--grid lr=0.1,0.01'],
+  ['lr=0.1;0.01', '--grid lr=0.1,0.01'],
+  ['lr=[0.1, 0.01]', '--grid lr=0.1,0.01'],
+  ['lr={0.1,0.01}', '--grid lr=0.1,0.01'],
+  ['lr=1..5', '--grid lr=1,2,3,4,5'],
+  ['lr={1..3},7', '--grid lr=1,2,3,7'],
+  ['lr=1..500', '--grid lr=$(seq -s, 1 500)'],
+  ['lr=0.1,0.01', undefined],
+  ['lr=[8,8],[4,4]', undefined],
+  ['lr=a cat,a dog', undefined],
+  ['lr=opt=sgd,opt=adam', undefined],
+  ['lr=none,opt=adam,opt=sgd', undefined],
+  ['lr=../a,../b', undefined],
+])('--grid %s is submitted as typed, and the notice suggests %s', async (typed, meant) => {
+  const { code, err } = await submitted(['--grid', typed, '--', 'x', '{lr}'], [])
+  expect([code, /`(--grid .*)`/.exec(err)?.[1]]).toEqual([0, meant])
+})
+
+it('every --gpu-model counts, and one that would exclude or compare is refused', async () => {
+  const control = new FakeControl()
+  const submit = vi.spyOn(control, 'submit')
+  const type = (...models: string[]) =>
+    cli(['submit', ...models.map((one) => `--gpu-model=${one}`), 'x'], { control })
+  for (const model of ['!4090', '^4090', '-4090', 'A100,!4090', 'RTX -4090', '>3090', 'not 4090'])
+    expect(await type(model)).toMatchObject({ code: 2, err: expect.stringContaining('that you accept') })
+  await type('3090', 'A100-SXM4,H100')
+  expect(submit.mock.calls.map(([{ demand }]) => demand?.resources?.extra?.['gpu_model'])).toEqual([
+    '3090,A100-SXM4,H100',
+  ])
+})

@@ -46,6 +46,45 @@ describe.skipIf(compiler === undefined)('3 real nodes', () => {
       expect(await user.out(`populi ${command} plain`)).toContain('lr=0.10 net=[8,8]')
   })
 
+  it('prints escape codes in values, lines and names as text', async () => {
+    const user = shell()
+    const code = '\u001b]0;x\u0007'
+    const script = `sh -c 'echo loss 1; test "$0" = b' {a}`
+    const name = (kind: string) => `'${kind}${code}'`
+    const lines = [
+      `run --files --on attic --name ${name('grid')} --grid 'a=${code},b' -- ${script}`,
+      `run --name ${name('each')} --each <(echo '${code}') -- false {}`,
+      `run --name ${name('one')} --label '${code}' --no-wait -- true`,
+      `run --name ${name('one')} --gpu-model '${code}' --dry-run -- true`,
+      `run --files --on attic --name ${name('one')} --session '${code}' -- false '${code}'`,
+      ...['grid', 'each', 'one'].flatMap((kind) =>
+        [
+          ...[
+            'logs',
+            'logs --members',
+            'logs --members --labels',
+            'task',
+            'explain',
+            'wait',
+            'tasks --members',
+          ],
+          ...['best', 'files', 'artifacts', 'cancel', 'restart', 'diff', 'retry --failed', 'wait'],
+        ].map((command) => `${command} ${name(kind)}`),
+      ),
+      `diff 'grid${code}[1]' 'grid${code}[2]'`,
+      ...['tasks --all', 'tasks --mesh --wide', 'status --wide', 'queue', 'events', 'top --once'],
+    ]
+    const raw: string[] = []
+    for (const line of lines) {
+      const { out, err } = await user.type(`populi ${line}`)
+      raw.push(
+        ...`${out}\n${err}`.split('\n').flatMap((one) => (one.includes(code) ? `${line}: ${one}` : [])),
+      )
+    }
+    expect(raw).toEqual([])
+    expect(await user.out(`populi logs --members --labels ${name('grid')}`)).toContain('\\u001b]0;x')
+  })
+
   it.each([
     ['--grid lr=1 -- echo {rl}', 'a name that the command uses'],
     ['--grid lr=1, -- echo {lr}', 'none of them empty'],

@@ -163,6 +163,7 @@ describe.skipIf(reason !== undefined)('a laptop and a desk with accounts of thei
     const user = 'ssh -TG desk.populi | grep "^user "'
     const { out, err } = await sh(`cp .ssh/config before; trap 'cp before .ssh/config' EXIT
       populi ssh --config >>.ssh/config; cmp before .ssh/config
+      printf '# b\\374ro\\n' >latin; cp latin .ssh/config; populi ssh --config >>.ssh/config; tail -n1 .ssh/config | cmp latin
       populi ssh --config | sed 's/User .*/User other/' >lines; rm -r ${laptop.dataDir}/ssh/accounts; ssh -F lines desk.populi id -un
       sed "/Include/d; s/ '%r@%h'//" lines >.ssh/config; ssh -l ${service.name} desk.populi echo lines of 0.5
       populi ssh --config >>.ssh/config; ${user}

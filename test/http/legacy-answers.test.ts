@@ -271,6 +271,16 @@ describe('refusals', () => {
     }
   })
 
+  test('of a route that is switched off name the switch', async () => {
+    const { post, mesh } = await listening()
+    mesh.failure = new CodedError('switch.off', { name: 'clients' })
+    expect(await post('a2a/deliver', message())).toMatchObject({
+      status: 503,
+      headers: { 'retry-after': '1' },
+      body: expect.stringContaining('switched off'),
+    })
+  })
+
   test('that are unexpected are reported in the log, and never look like the loss of a lease', async () => {
     const { post, mesh, logger } = await listening()
     for (const failure of [

@@ -4,6 +4,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect, type SecureVersion } from 'node:tls'
 import { afterEach, beforeEach, expect, test } from 'vitest'
+import { ROUTES } from '../../src/contract/index.ts'
+import { postJoinRequest } from '../../src/node/identity/enrol-client.ts'
 import { listening } from './support/client.ts'
 
 const CERTIFICATES = join(import.meta.dirname, '../testdata/http')
@@ -59,4 +61,13 @@ test('an unusable certificate is an error at the start; later the previous one s
   await expect(listening({ tls: files() })).rejects.toMatchObject({ code: 'config.invalid' })
   rmSync(files().certificate)
   await expect(listening({ tls: files() })).rejects.toMatchObject({ code: 'config.invalid' })
+})
+
+test('a machine that joins names a self-signed certificate as the cause', async () => {
+  const { url } = await listening({ tls: files() })
+  const request = { version: 1 as const, session: new Uint8Array(16), share: new Uint8Array(32) }
+  const bounds = { attemptMsMax: 60_000, answerBytesMax: 1000 }
+  await expect(
+    postJoinRequest({ url, proxy: undefined }, ROUTES.words, request, new AbortController().signal, bounds),
+  ).rejects.toMatchObject({ code: 'enrol.certificate', message: expect.stringContaining('self-signed') })
 })

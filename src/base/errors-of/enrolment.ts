@@ -62,6 +62,12 @@ export const ENROLMENT_ERRORS = {
     5,
     'check that the node that made the invite is running and that this machine can reach {urls}',
   ),
+  'enrol.certificate': entry(
+    '{url} answers, but this machine does not accept its TLS certificate: {reason}',
+    502,
+    5,
+    '{advice}',
+  ),
   'enrol.node_id_taken': entry(
     'node id "{node}" belongs to another machine',
     409,

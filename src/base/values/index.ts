@@ -27,6 +27,7 @@ export {
   pathVariableName,
 } from './path-names.ts'
 export { expandPlaceholders, hasPlaceholder } from './placeholders.ts'
+export { printable } from './printable.ts'
 export {
   addToRanges,
   collapseToRanges,

@@ -1,4 +1,5 @@
 import { formatFirstFew } from '../../base/index.ts'
+import { printable } from '../../base/values/index.ts'
 import type { RunDifference } from './spec.ts'
 
 const WITHOUT_TEXT = {
@@ -22,9 +23,6 @@ export function formatRunDifference({ options, files, moreFiles, unknown }: RunD
     ...(moreFiles > 0 ? [`${moreFiles} more files differ`] : []),
     ...(unknown === undefined ? [] : [unknown]),
   ]
-  const text = [
-    ...remarks.map((line) => `# ${line.replaceAll('\n', '\\n')}\n`),
-    ...files.map(({ patch = '' }) => patch),
-  ]
+  const text = [...remarks.map((line) => `# ${printable(line)}\n`), ...files.map(({ patch = '' }) => patch)]
   return text.join('') || '# no difference\n'
 }

@@ -60,7 +60,7 @@ export const postEnrolRequest = (
   signal: AbortSignal,
 ): Promise<EnrolAnswer> => postJoinRequest(target, ROUTES.enrol, request, signal, ENROL_BOUNDS)
 
-/** @throws CodedError the server's refusal, `enrol.unreachable` (with `reason`), `operation.cancelled`. */
+/** @throws CodedError the server's refusal, `enrol.certificate`, `enrol.unreachable` (with `reason`), `operation.cancelled`. */
 export async function postJoinRequest<Asked extends z.ZodType, Answer extends z.ZodType>(
   { url, proxy }: FacadeTarget,
   route: Route<Asked, Answer>,
@@ -89,7 +89,7 @@ export async function postJoinRequest<Asked extends z.ZodType, Answer extends z.
     if (signal.aborted) throw new CodedError('operation.cancelled', { what: 'joining' }, { cause })
     if (timeout.aborted && !(cause instanceof CodedError))
       throw unreachable(url, `no answer within ${attemptMsMax / 1000} s`)
-    throw unreachable(url, causeOf(cause))
+    throw certificateError(url, cause) ?? unreachable(url, causeOf(cause))
   }
 }
 
@@ -135,6 +135,28 @@ function printable(text: string): string {
 
 function unreachable(url: string, reason: string, details: ErrorDetails = {}): CodedError {
   return new CodedError('enrol.unreachable', { ...details, reason: `${url}: ${reason}`, urls: url })
+}
+
+const TRUST_IT =
+  'copy that certificate, or that of its issuer, to this machine, and repeat the command with NODE_EXTRA_CA_CERTS=FILE in front'
+const CERTIFICATE_FAULTS: readonly (readonly [code: RegExp, reason: string, advice: string])[] = [
+  [/SELF_SIGNED/, 'it is self-signed, or its issuer is', TRUST_IT],
+  [/^UNABLE_TO_(GET_ISSUER|VERIFY_LEAF)/, 'its issuer is unknown', TRUST_IT],
+  [
+    /^CERT_(HAS_EXPIRED|NOT_YET_VALID)/,
+    'it is not valid today',
+    'check the clock of this machine, or renew the certificate',
+  ],
+  [
+    /^ERR_TLS_CERT_ALTNAME/,
+    'it is made for another name',
+    'put that name into `facade.announceUrls` there, restart that node, and make a new invite',
+  ],
+]
+
+function certificateError(url: string, cause: unknown): CodedError | undefined {
+  const [, reason, advice] = CERTIFICATE_FAULTS.find(([code]) => code.test(causeOf(cause))) ?? []
+  return reason && advice ? new CodedError('enrol.certificate', { url, reason, advice }) : undefined
 }
 
 const WORDS: Readonly<Record<string, string>> = {

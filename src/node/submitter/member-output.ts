@@ -4,6 +4,7 @@
  */
 
 import { CodedError, LIMITS, MiB, present, type TaskId } from '../../base/index.ts'
+import { printable } from '../../base/values/index.ts'
 import {
   arrayMemberLabelAt,
   arrayMemberPosition,
@@ -43,7 +44,7 @@ function failureNotice(array: TaskRecord, member: TaskRecord): Uint8Array {
     present(array.array, 'an array'),
     arrayMemberPosition(array.taskId, member.taskId),
   )
-  return Buffer.from(`populi: member ${label} ${describeTaskState(member).split('\n')[0]}\n`)
+  return Buffer.from(`populi: member ${printable(`${label} ${describeTaskState(member).split('\n')[0]}`)}\n`)
 }
 
 export const hasMemberOutput = (member: TaskRecord): boolean =>
@@ -246,7 +247,7 @@ function skipping(bytes: number, report: Report): Report {
 
 function labelled(label: string, report: Report): { readonly report: Report; end(): Promise<void> } {
   // Convert the label to Latin-1, because the lines are processed in that encoding to preserve every byte.
-  const start = Buffer.from(`[${label}] `).toString('latin1')
+  const start = Buffer.from(`[${printable(label)}] `).toString('latin1')
   const lines = { stdout: new LinePrefixer(start), stderr: new LinePrefixer(start) }
   const pass = async (stream: 'stdout' | 'stderr', chunk: Uint8Array): Promise<void> => {
     if (chunk.length > 0) await report({ type: 'output', stream, chunk })

@@ -578,7 +578,7 @@ export class PlacementQueue {
               .all('filter')
               .flatMap((filter) => filter(resources, record) ?? [])
               .join('; ')
-          : `its version does not know the option ${unknown}`
+          : `its version does not know the option ${unknown.replaceAll('_', '-')}, so it needs an update`
       return why === '' ? [] : [[peer, why] as const]
     })
     return { ...task, rejected: new Map(rejected) }

@@ -5,13 +5,13 @@ import { byteSizeKind, decimalKind, durationKind, integerKind } from '../../base
 import {
   ARRAY_CONCURRENCY_KIND,
   COMPUTE_CAPABILITY_KIND,
-  GPU_MODEL_KIND,
   IMAGE_NAME_KIND,
   parseArrayOption,
   parseDependencies,
   parseEachOption,
   parseEnvOption,
   parseGpuKind,
+  parseGpuModels,
   parseGridOption,
   parseLabels,
   parsePathMounts,
@@ -242,9 +242,10 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
   },
   {
     flag: '--gpu-model <names>',
-    help: 'use only GPUs with these words in their name, such as 3090 or "A100,H100"',
+    help: 'use only GPUs with these words in their name, such as 3090 or "A100,H100"; can be repeated',
     field: 'demand.resources.extra.gpu_model',
-    kind: GPU_MODEL_KIND,
+    parse: parseGpuModels,
+    isList: true,
     since: '0.6',
   },
   {

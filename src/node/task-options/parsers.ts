@@ -25,10 +25,26 @@ export const VERSION_NUMBER_KIND = wordKind('a version number such as 550.54', (
   /^\d{1,5}(\.\d{1,5}){0,3}$/.test(text) ? text : new Refused(),
 )
 
-export const GPU_MODEL_KIND = textKind(
+const GPU_MODEL_KIND = textKind(
   'words of a name that `populi gpus` lists, such as 3090',
   LIMITS.gpuNameCharsMax,
 )
+
+/** Names are compared without their punctuation, so `!4090` would choose a 4090. */
+const GPU_MODEL_OPERATOR = /[!^~<>≠]|(^|[\s,])(-|not\s)/i
+
+export function parseGpuModels(text: string, before?: string): string {
+  const models = parseValueOrThrow(GPU_MODEL_KIND, '--gpu-model', text)
+  if (GPU_MODEL_OPERATOR.test(models))
+    throw invalidInput(
+      '--gpu-model',
+      text,
+      'the models that you accept, such as 3090,A100; it cannot exclude or compare',
+    )
+  return before === undefined
+    ? models
+    : parseValueOrThrow(GPU_MODEL_KIND, '--gpu-model', `${before},${models}`)
+}
 
 /** Compilers write 8.6 as `sm_86` or `86`. */
 export const COMPUTE_CAPABILITY_KIND = wordKind('a compute capability such as 8.0', (text) => {

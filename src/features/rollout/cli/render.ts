@@ -1,4 +1,4 @@
-import { formatLocalTime as moment } from '../../../base/values/index.ts'
+import { formatLocalTime as moment, printable } from '../../../base/values/index.ts'
 import {
   type Colour,
   type Column,
@@ -70,7 +70,8 @@ export function formatRolloutStage({ canary, sessions, offBecause }: RolloutView
   )
 }
 
-const sessionName = (name: string): string => (name === '' ? 'tasks without a session' : `"${name}"`)
+const sessionName = (name: string): string =>
+  name === '' ? 'tasks without a session' : `"${printable(name)}"`
 
 function some(names: readonly string[]): string {
   const more = names.length - SESSIONS_SHOWN

@@ -106,6 +106,21 @@ test('results that a .populiignore names stay with the machine that made them, a
   expect([read(mesh.folder, 'runs/model'), read('/', `${other.home.displaced}`)]).toEqual(['second', 'first'])
 })
 
+test.each([
+  ['UTF-16', Buffer.from('\ufeff!private\r\n', 'utf16le')],
+  ['CR line ends', Buffer.from('a\r!private\r')],
+  ['an unknown encoding', Buffer.from('büro\n', 'latin1')],
+])(
+  'a new .gitignore in %s that would upload more, or stop the next upload, gets another name',
+  async (_, bytes) => {
+    const mesh = new Household()
+    write(mesh.folder, { '.gitignore': 'private', 'sub/private': '', 'sub/open': '' })
+    const { home } = await mesh.run('attic', (copy) => writeFileSync(join(copy, 'sub/.gitignore'), bytes))
+    expect(home.beside).toMatchObject([{ path: 'sub/.gitignore' }])
+    expect(existsSync(join(mesh.folder, 'sub/.gitignore'))).toBe(false)
+  },
+)
+
 test('a result in a repository is not written, whatever the worker offers', async () => {
   const mesh = new Household()
   const offered = temporaryFolder()
