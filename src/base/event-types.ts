@@ -126,6 +126,7 @@ export const EVENT_TYPES = {
   'control:failed': 'has refused a change, or has failed to make it',
 
   'admin:order_accepted': 'is subject to a new order',
+  'admin:order_ended': 'is a legacy client that has left the mesh, which has ended an order about it',
   'admin:order_refused': 'was the subject of an order that was refused',
   'admin:order_from_future':
     'is subject to an order from a clock that runs ahead, unless the clock of this node runs behind',

@@ -34,15 +34,20 @@ export {
 } from './node-record.ts'
 export { MEMBERSHIP_PRESETS, type MembershipOptions, resolveMembershipPreset } from './options.ts'
 export {
+  clientNameOf,
+  compareOrders,
   type DecodedAdminOrder,
   decodeAdminOrder,
   encodeOrderStatement,
   isOrderField,
+  isStoppingField,
   ORDER_ID_BYTES,
   type OrderField,
   type OrderStatement,
   orderId,
   type SignedOrder,
+  STOPPING_FIELDS,
+  type StoppingField,
   signedOrderSchema,
 } from './order.ts'
 export type { AdminOrdersMessage } from './order-gossip.ts'

@@ -15,6 +15,7 @@ import type { AdminState } from './admin-state.ts'
 import { type Expulsion, type ExpulsionVerdict, resolveExpelledPeers } from './expulsions.ts'
 import { compareHybridTimes, HybridClock, type HybridTime } from './hybrid-clock.ts'
 import {
+  clientNameOf,
   compareOrders,
   type DecodedAdminOrder,
   ORDER_FIELDS,
@@ -50,18 +51,22 @@ export class AdminOrderTable {
   private readonly here: TimeHere
   private readonly self: PeerId | undefined
   private readonly isKnown: (peer: PeerId) => boolean
+  private readonly nameOfClient: (peer: PeerId) => string | undefined
   private verdict: ExpulsionVerdict = resolveExpelledPeers([])
 
   /**
    * @param here converts an issuer's time to this node's clock; by default unchanged.
    * @param self this node. Expulsions that it issued always count in this table.
    * @param isKnown whether a machine is in the roster. Once it is removed, its orders no longer count.
+   * @param nameOfClient the name of a legacy client that is in the mesh.
    */
   constructor(
     here: TimeHere = (_, time) => time,
     self?: PeerId,
     isKnown: (peer: PeerId) => boolean = () => true,
+    nameOfClient: (peer: PeerId) => string | undefined = () => undefined,
   ) {
+    this.nameOfClient = nameOfClient
     this.here = here
     this.self = self
     this.isKnown = isKnown
@@ -100,9 +105,17 @@ export class AdminOrderTable {
     return [...this.held.values()]
   }
 
-  /** Removes the orders about a machine that has left the mesh permanently. A later sync cannot bring them back. */
-  forget(subject: PeerId): void {
-    for (const field of ORDER_FIELDS) this.held.delete(keyOf({ subject, field }))
+  /** Removes an order about a node that has left the mesh. The caller must keep a later sync from bringing it back. */
+  forget({ says }: DecodedAdminOrder): void {
+    this.held.delete(keyOf(says))
+  }
+
+  /** The newest order that stays with the name of a legacy client. */
+  findNamed(name: string, field: OrderField): DecodedAdminOrder | undefined {
+    return this.list()
+      .filter(({ says }) => says.field === field && clientNameOf(says) === name)
+      .sort(compareOrders)
+      .at(-1)
   }
 
   /** Whether the machine is expelled, as this node sees it. */
@@ -177,7 +190,10 @@ export class AdminOrderTable {
 
   /** The latest order for this machine and field, even one with `on: false`. Its maintenance deadlines are converted to this node's clock. */
   says(subject: PeerId, field: OrderField): OrderStatement | undefined {
-    const says = this.held.get(keyOf({ subject, field }))?.says
+    const name = this.nameOfClient(subject)
+    const own = this.held.get(keyOf({ subject, field }))
+    const named = name === undefined ? undefined : this.findNamed(name, field)
+    const says = (own && named && compareOrders(named, own) > 0 ? named : (own ?? named))?.says
     if (says?.field !== 'maintenance') return says
     const { issuer, untilUnixMs: until, drainDeadlineUnixMs: deadline } = says
     return {

@@ -45,7 +45,10 @@ const about = {
   reason: z.string().min(1).max(LIMITS.orderReasonCharsMax).optional(),
 }
 
-const quarantine = z.object({ field: z.literal('quarantine'), ...about })
+/** The name of a legacy client, if the order also holds after the client has left and joined again. Versions before 0.7 ignore it. */
+const clientName = z.string().min(1).max(LIMITS.legacyNodeIdBytesMax).optional()
+
+const quarantine = z.object({ field: z.literal('quarantine'), ...about, clientName })
 const maintenance = z.object({
   field: z.literal('maintenance'),
   ...about,
@@ -54,13 +57,22 @@ const maintenance = z.object({
   /** Running work is terminated at this time, with its usual grace period. */
   drainDeadlineUnixMs: unixMs.optional(),
 })
-const retire = z.object({ field: z.literal('retire'), ...about })
+const retire = z.object({ field: z.literal('retire'), ...about, clientName })
 const freeze = z.object({ field: z.literal('freeze'), ...about })
 const expel = z.object({ field: z.literal('expel'), ...about, on: z.literal(true) })
 
 const statementSchema = z.discriminatedUnion('field', [quarantine, maintenance, retire, expel, freeze])
 export type OrderStatement = Readonly<z.output<typeof statementSchema>>
 export type MaintenanceStatement = Extract<OrderStatement, { field: 'maintenance' }>
+
+/** The orders that end all work of a node. */
+export const STOPPING_FIELDS = ['quarantine', 'retire'] as const
+export type StoppingField = (typeof STOPPING_FIELDS)[number]
+export const isStoppingField = (field: string): field is StoppingField =>
+  STOPPING_FIELDS.some((one) => one === field)
+
+export const clientNameOf = (says: OrderStatement): string | undefined =>
+  'clientName' in says ? says.clientName : undefined
 
 export const signedOrderSchema = z.object({
   statement: bytesSchema.refine((bytes) => bytes.length <= LIMITS.orderBytesMax, 'too long'),

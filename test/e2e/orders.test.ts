@@ -67,6 +67,25 @@ describe('3 real nodes and the orders of their admin', () => {
     await mesh.get('b').cli(['admin', 'maintenance', 'c', '--off'])
   })
 
+  it('an admin may lift its own quarantine, which the order says and the machine that gave it reports', async () => {
+    const [a, b, c] = [mesh.get('a'), mesh.get('b'), mesh.get('c')]
+    const status = z.object({ problems: z.array(z.looseObject({ code: z.string() })) })
+    const lifted = async (at: typeof a) =>
+      (await at.json(status, ['status'])).problems.filter(({ code }) => code === 'problem.order_lifted')
+    expect(await a.cli(['admin', 'quarantine', 'b'])).toContain(
+      'can lift this order itself; if you do not trust it, run `populi expel b`',
+    )
+    await expect.poll(() => b.cli(['admin', 'orders'])).toMatch(/quarantine +on/)
+    await b.cli(['admin', 'quarantine', 'b', '--off'])
+
+    await expect
+      .poll(() => lifted(a))
+      .toMatchObject([{ remedy: expect.stringContaining('`populi expel b`') }])
+    expect(await lifted(c)).toEqual([])
+    await a.cli(['admin', 'quarantine', 'b', '--off'])
+    expect(await lifted(a)).toEqual([])
+  })
+
   it('an unknown name is an error with a hint', async () => {
     await expect(mesh.get('a').cli(['admin', 'quarantine', 'nobody'])).rejects.toThrow('no node "nobody"')
   })

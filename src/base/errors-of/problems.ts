@@ -14,6 +14,18 @@ export const HEALTH_PROBLEM_ERRORS = {
     1,
     'to end that, run `populi admin maintenance {node} --off`',
   ),
+  'problem.order_lifted': entry(
+    '{node} has itself lifted the {order} that this machine ordered, and gets tasks again',
+    503,
+    1,
+    'if you do not trust it, run `populi expel {node}`; `{accept}` accepts the change',
+  ),
+  'problem.order_ended': entry(
+    'the {order} of the legacy client {node} has ended, because the client left the mesh; it gets work again once it joins',
+    503,
+    1,
+    '`{again}` gives an order that stays with the name; `{accept}` accepts the change',
+  ),
   'problem.rollout': entry(
     'a rollout is under way, so only some tasks of this machine go to the others',
     503,

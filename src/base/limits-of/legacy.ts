@@ -10,6 +10,8 @@ export const LEGACY_LIMITS = {
   legacyNodeIdBytesMax: 256,
   /** Nodes that joined over HTTP. Above the limit, the node that has been silent longest is removed. If each of them holds a lease or is subject to an admin order, the new one is refused with `limit.exceeded`. */
   legacyNodesMax: 500,
+  /** How long `status` reports that a legacy client has ended its quarantine by leaving, and how long the lifting of an order stays with the name of a client that has left. A node that was away for longer can bring the lifted order back. */
+  leftClientOrderMsMax: 30 * 24 * 3_600_000,
   /** Time after which a silent legacy node may be removed. Some clients never leave and come back with a new name each time. */
   legacyNodeKeptMs: 3_600_000,
   /** The record in which a legacy node describes itself: usually 2 KiB, and more with a list of models. A larger one is refused with `limit.exceeded`. */

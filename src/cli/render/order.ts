@@ -19,6 +19,11 @@ export function formatAdminOrder(order: OrderView): string {
     ...(unconfirmed.length === 0
       ? []
       : [`${have(unconfirmed)} not heard it yet, and will from the next machine that knows it`]),
+    ...(order.canLift
+      ? [
+          `${order.node} is an admin, so it can lift this order itself; if you do not trust it, run \`populi expel ${order.node}\``,
+        ]
+      : []),
   ].join('.\n')
 }
 

@@ -50,12 +50,14 @@ export class AuditRecorder {
     }
   }
 
-  /** Derives audit entries from the events for admin orders and file copies that other machines sent. */
+  /** Derives audit entries from the events for orders that other machines gave or clients ended, and for file copies. */
   private recordOtherMachine({ type, node, reason = '', detail }: NodeEvent): void {
     if (type === 'admin:order_accepted' && detail['by'] !== this.self) {
       const action = auditActionForOrder(reason, detail['on'] === true)
       this.record({ who: `machine ${detail['by']}`, action, subject: node ?? '' })
-    } else if (type === 'link:files_written' && node !== this.self)
+    } else if (type === 'admin:order_ended')
+      this.record({ who: `client ${node}`, action: `node.${reason}_ended`, subject: node ?? '' })
+    else if (type === 'link:files_written' && node !== this.self)
       this.record({ who: `machine ${node}`, action: 'files.copy', subject: `to ${detail['path']}` })
   }
 }

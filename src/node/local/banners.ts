@@ -3,11 +3,12 @@
  * recomputed from local state each time, without asking other machines, so a banner disappears with its cause. The texts come from the
  * error and reason registries, which other commands use too.
  */
-import { CodedError, REASONS, type Reason } from '../../base/index.ts'
+import { CodedError, quoteForShell, REASONS, type Reason } from '../../base/index.ts'
 import { formatDuration } from '../../base/values/index.ts'
 import type { GpuView } from '../control/views/gpu-view.ts'
 import type { NodeView, ProblemBannerView, StatusView } from '../control/views/node-view.ts'
 import type { OrderView } from '../control/views/order-view.ts'
+import type { EscapedOrder } from '../members/escaped-orders.ts'
 
 /** An unconfirmed admin order counts as a problem after this time. Normally an order reaches a connected node within a second. */
 const CONFIRMED_WITHIN_MS = 10_000
@@ -91,6 +92,19 @@ function orderBanners({ nodeId: node, orders }: MeshMachineView): readonly Probl
       : []),
   ]
   return codes.map((code) => ({ ...errorToBanner(new CodedError(code, { node })), node }))
+}
+
+export function buildEscapeBanner({ node, field, how }: EscapedOrder): ProblemBannerView {
+  const command = `populi admin ${field} ${quoteForShell([node])}`
+  const details = {
+    node,
+    order: field === 'retire' ? 'retirement' : field,
+    again: field === 'retire' ? `${command} --yes` : command,
+    accept: `${command} --off`,
+  }
+  return errorToBanner(
+    new CodedError(how === 'lifted' ? 'problem.order_lifted' : 'problem.order_ended', details),
+  )
 }
 
 /** Builds a banner for each GPU held by a small program, often a forgotten daemon. Large ones, such as games or training runs, are deliberate. */

@@ -15,6 +15,7 @@ import {
   taskId,
 } from '../../base/index.ts'
 import type { GuardianClient } from '../../exec/index.ts'
+import { isStoppingField } from '../../membership/index.ts'
 import {
   disableSettingAfterError,
   type FullNodeConfig,
@@ -76,7 +77,7 @@ import type { Scheduler } from '../transport/ports.ts'
 import { executionIdOf } from '../worker/execution-spec.ts'
 import { SecretRestorer } from '../worker/secret-placeholders.ts'
 import { TaskAdmission } from './admission.ts'
-import { errorToBanner, listProblemBanners } from './banners.ts'
+import { buildEscapeBanner, errorToBanner, listProblemBanners } from './banners.ts'
 import { resumesWithLeftFiles } from './resumed-tasks.ts'
 import {
   buildLeaseViews,
@@ -244,6 +245,7 @@ export class CoreControlHandlers implements CoreHandlers {
     }))
     return [
       ...listProblemBanners({ now: clock.wall(), status, orders: this.orders(), machines }),
+      ...node.orders.escaped().map(buildEscapeBanner),
       ...this.init.networks.problems().map(errorToBanner),
       ...node.hooks.all('problems').flatMap((more) => more()),
     ]
@@ -399,7 +401,8 @@ export class CoreControlHandlers implements CoreHandlers {
     const subject =
       registry.peerOf(request.node) ??
       registry.list().find(({ peer }) => peer === request.node)?.peer ??
-      node.authority.machine.peerOf(request.node)
+      node.authority.machine.peerOf(request.node) ??
+      (isStoppingField(request.field) ? node.orders.findGoneClient(request.node) : undefined)
     if (subject === undefined) throw createNoSuchNodeError(request.node, registry.names())
     if (request.field === 'freeze') {
       if (!registry.isKnown(subject)) throw new CodedError('fleet.no_machine', { node: request.node })
@@ -414,7 +417,17 @@ export class CoreControlHandlers implements CoreHandlers {
       .filter(({ self, peer }) => !self && (peer === subject || !node.orders.adminState(peer).isRetired))
     const names = (hasIt: boolean): readonly NodeId[] =>
       others.filter(({ peer }) => having.includes(peer) === hasIt).map(({ nodeId }) => nodeId)
-    return { ...buildOrderView(order, this.nameOf), confirmed: names(true), unconfirmed: names(false) }
+    const canLift =
+      request.on &&
+      isStoppingField(request.field) &&
+      subject !== this.init.self.peerId &&
+      registry.isAdmin(subject)
+    return {
+      ...buildOrderView(order, this.nameOf),
+      ...(canLift && { canLift }),
+      confirmed: names(true),
+      unconfirmed: names(false),
+    }
   }
 
   lend({ on }: LendRequest): LendingStatusView {

@@ -3,6 +3,7 @@ import { type SignedOrder, signedOrderSchema } from '../../membership/index.ts'
 import { loadSavedItems, type MetaStore } from '../../store/index.ts'
 import { createOrderSigner, type Identity } from '../identity/index.ts'
 import type { Rpc } from '../peers/rpc.ts'
+import { EscapedOrders } from './escaped-orders.ts'
 import type { LegacyOrderSubjects } from './legacy-subjects.ts'
 import type { MemberRegistry } from './member-registry.ts'
 import type { AdminOrderSigner } from './order-judge.ts'
@@ -10,7 +11,10 @@ import { OrdersDriver, type OrdersDriverInit } from './orders-driver.ts'
 
 /** Creates the driver of admin orders, and connects it to the node's store and signing key. */
 export function createOrdersDriver(
-  init: Omit<OrdersDriverInit, 'scopeId' | 'keys' | 'roster' | 'legacy' | 'rpc' | 'saved' | 'save'> & {
+  init: Omit<
+    OrdersDriverInit,
+    'scopeId' | 'keys' | 'roster' | 'legacy' | 'rpc' | 'saved' | 'save' | 'escaped'
+  > & {
     readonly identity: Pick<Identity, 'scopeId' | 'key'>
     readonly registry: MemberRegistry
     readonly stores: { readonly meta: MetaStore }
@@ -20,6 +24,7 @@ export function createOrdersDriver(
   legacy: LegacyOrderSubjects,
 ): OrdersDriver {
   const { identity, registry, stores, logger } = init
+  const escaped = new EscapedOrders(stores.meta, init.clock, logger)
   return new OrdersDriver({
     ...init,
     scopeId: identity.scopeId,
@@ -30,7 +35,10 @@ export function createOrdersDriver(
     random: init.random.fork(),
     logger: logger.child({ room: 'orders' }),
     saved: loadOrders(stores.meta, logger),
-    save: (orders) => saveOrders(stores.meta, orders),
+    escaped,
+    save: async (orders) => {
+      await Promise.all([escaped.save(), saveOrders(stores.meta, orders)])
+    },
   })
 }
 

@@ -1,7 +1,7 @@
 /**
  * Legacy nodes (joined over HTTP) as subjects of admin orders. They have no credential; the replicated state records which ones exist. A
  * legacy peer id contains the log index at which the node joined, so an order that arrives before that entry can be accepted. Orders
- * about a node that has left are ignored, even if another peer resends them.
+ * about a node that has left are ignored, even if another peer resends them, unless they stay with its name (ADR 0136).
  */
 import { type AuthorityStateMachine, type LegacyNode, parseLegacyJoinIndex } from '../../authority/index.ts'
 import type { PeerId, UnixMs } from '../../base/index.ts'

@@ -4,7 +4,8 @@ import type { OrderStatement } from '../../membership/index.ts'
 /** An admin order that this node is asked to issue. */
 export type AdminOrderDraft = Pick<OrderStatement, 'subject' | 'on' | 'reason'> &
   (
-    | { readonly field: 'quarantine' | 'retire' | 'expel' | 'freeze' }
+    | { readonly field: 'quarantine' | 'retire'; readonly clientName?: string }
+    | { readonly field: 'expel' | 'freeze' }
     | {
         readonly field: 'maintenance'
         readonly untilUnixMs?: number | undefined

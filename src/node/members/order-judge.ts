@@ -9,6 +9,7 @@
 
 import { CodedError, LIMITS, type PeerId, type ScopeId } from '../../base/index.ts'
 import {
+  clientNameOf,
   type DecodedAdminOrder,
   decodeAdminOrder,
   type OrderStatement,
@@ -47,7 +48,11 @@ export function validateOrder(
   const { says, signed } = order
   if (says.scopeId !== scopeId) return 'foreign_scope'
   if (says.wallMs > LIMITS.orderTimeUnixMsMax) return 'implausible_time'
-  const isSubject = legacy.isThere(says.subject) ?? roster.isKnown(says.subject)
+  const isClientThere = legacy.isThere(says.subject)
+  const isSubject =
+    isClientThere === undefined
+      ? roster.isKnown(says.subject)
+      : isClientThere || clientNameOf(says) !== undefined
   const role = roster.roleOf(says.issuer)
   if (role === undefined || !isSubject) return 'strangers'
   if (!rolesAllowedToIssueOrder(says).includes(role)) return 'not_admin'

@@ -1,7 +1,15 @@
 /** Converts admin orders to node record fields and user-facing views. */
 
+import { parseLegacyJoinIndex } from '../../authority/index.ts'
 import type { NodeId, PeerId, UnixMs } from '../../base/index.ts'
-import { type AdminState, type DecodedAdminOrder, isFrozen, type NodeRecord } from '../../membership/index.ts'
+import {
+  type AdminState,
+  clientNameOf,
+  type DecodedAdminOrder,
+  isFrozen,
+  isStoppingField,
+  type NodeRecord,
+} from '../../membership/index.ts'
 import type { NodeOrdersView } from '../control/views/node-view.ts'
 import type { OrderRequest, OrderView } from '../control/views/order-view.ts'
 import type { AdminOrderDraft } from './new-order.ts'
@@ -43,7 +51,7 @@ export function buildOrderView(
   const { subject, issuer, field, on, reason, wallMs } = says
   const isTimed = says.field === 'maintenance'
   return {
-    node: nameOf(subject) ?? (subject as string as NodeId),
+    node: nameOf(subject) ?? ((clientNameOf(says) ?? subject) as string as NodeId),
     field,
     on,
     reason,
@@ -61,6 +69,8 @@ export function buildOrderFromRequest(
   nowUnixMs: number,
 ): AdminOrderDraft {
   const { field, on, reason, until, drainMs } = request
+  if (isStoppingField(field) && parseLegacyJoinIndex(subject) !== undefined)
+    return { subject, field, on, reason, clientName: request.node }
   if (field !== 'maintenance') return { subject, field, on, reason }
   const untilUnixMs =
     until === undefined ? undefined : 'inMs' in until ? nowUnixMs + until.inMs : until.atUnixMs

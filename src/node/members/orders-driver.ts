@@ -9,7 +9,7 @@
  * has done so by then.
  */
 
-import type { ClientCommand } from '../../authority/index.ts'
+import { buildLegacyPeerId, type ClientCommand, type LegacyNode } from '../../authority/index.ts'
 import {
   type Clock,
   type CodedError,
@@ -26,21 +26,26 @@ import {
   type AdminOrdersMessage,
   AdminOrderTable,
   type AdminState,
+  clientNameOf,
+  compareOrders,
   type DecodedAdminOrder,
   decodeAdminOrder,
   type Expulsion,
   encodeGossip,
   encodeOrderStatement,
+  isStoppingField,
   type OrderField,
   type OrderStatement,
   orderId,
   type SignedOrder,
+  STOPPING_FIELDS,
 } from '../../membership/index.ts'
 import type { EventSink } from '../events/node-events.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import type { ClockSkewTracker } from '../peers/wall-clocks.ts'
 import type { RoleGuard } from '../roles/role-checker.ts'
 import { type Scheduler, type StopTimer, sleep, type Transport } from '../transport/ports.ts'
+import type { EscapedOrder, EscapedOrders } from './escaped-orders.ts'
 import type { LegacyOrderSubjects } from './legacy-subjects.ts'
 import type { MemberRegistry } from './member-registry.ts'
 import { type AdminOrderDraft, checkOrderTimes } from './new-order.ts'
@@ -82,6 +87,8 @@ export interface OrdersDriverInit extends OrderValidationContext {
   readonly saved: readonly SignedOrder[]
   readonly save: (orders: readonly SignedOrder[]) => Promise<void>
   readonly legacy: LegacyOrderSubjects
+  /** `save` also writes these. */
+  readonly escaped: Pick<EscapedOrders, 'list' | 'add' | 'remove'>
   readonly fatal: (error: CodedError) => void
 }
 
@@ -108,6 +115,7 @@ export class OrdersDriver {
       (issuer, time) => init.clocks.here(issuer, time),
       init.transport.self,
       (peer) => init.roster.isKnown(peer),
+      (peer) => init.legacy.nameOf(peer),
     )
     for (const signed of init.saved) {
       const order = tryReadOrder(signed)
@@ -223,12 +231,55 @@ export class OrdersDriver {
     return { order, having: [...having] }
   }
 
-  /** Removes the orders about legacy nodes that have left. */
-  forgetGone(): void {
-    const subjects = this.list().map(({ says }) => says.subject)
-    const gone = new Set(subjects.filter((subject) => this.init.legacy.isThere(subject) === false))
-    for (const subject of gone) this.registry.forget(subject)
-    if (gone.size > 0) this.save().catch(() => undefined)
+  /** The orders that their own subject has ended, while nobody has answered that. */
+  escaped(): readonly EscapedOrder[] {
+    return this.init.escaped
+      .list()
+      .filter(
+        ({ how, subject, field }) =>
+          how === 'left' || !(this.isOut(subject) || this.says(subject, field)?.on),
+      )
+  }
+
+  /** The last id of a legacy client that has left, if an order about it is still known. */
+  findGoneClient(name: string): PeerId | undefined {
+    const named = this.list().find(({ says }) => clientNameOf(says) === name)
+    return (
+      named?.says.subject ?? this.escaped().find(({ node, how }) => how === 'left' && node === name)?.subject
+    )
+  }
+
+  /** Ends the orders about a legacy client that has left, except those that stay with its name. */
+  clientLeft({ nodeId: node, since }: LegacyNode): void {
+    const subject = buildLegacyPeerId(since)
+    for (const field of STOPPING_FIELDS) {
+      if (this.says(subject, field)?.on !== true || this.registry.findNamed(node, field)?.says.on) continue
+      this.init.escaped.add({ subject, node, field, how: 'left' })
+      this.init.events.record({
+        kind: 'admin',
+        type: 'admin:order_ended',
+        node: node as NodeId,
+        reason: field,
+      })
+    }
+    this.forgetGone((one) => one === subject)
+  }
+
+  /** Removes the orders about legacy clients that have left. */
+  forgetGone(isMeant: (subject: PeerId) => boolean = () => true): void {
+    const gone = this.list().filter((order) => isMeant(order.says.subject) && this.isObsolete(order))
+    for (const order of gone) this.registry.forget(order)
+    if (gone.length > 0) this.save().catch(() => undefined)
+  }
+
+  /** A lift stays with the name for a while, because a node that was away would otherwise bring the earlier order back. */
+  private isObsolete(order: DecodedAdminOrder): boolean {
+    const { says } = order
+    if (this.init.legacy.isThere(says.subject) !== false) return false
+    const name = clientNameOf(says)
+    if (name === undefined) return true
+    const isExpired = !says.on && this.init.clock.wall() - says.wallMs > LIMITS.leftClientOrderMsMax
+    return isExpired || compareOrders(order, this.registry.findNamed(name, says.field) ?? order) < 0
   }
 
   private async issue(
@@ -243,17 +294,21 @@ export class OrdersDriver {
     checkOrderTimes(wanted, now)
     const time = this.registry.nextTime(now)
     checkLimit('the time of the order', time.wallMs, LIMITS.orderTimeUnixMsMax)
+    // An order over HTTP that lifts or repeats one that stays with a name must replace it for good.
+    const before = this.says(wanted.subject, wanted.field)
+    const clientName = before?.on ? clientNameOf(before) : undefined
     const statement = encodeOrderStatement({
       version: 1,
       scopeId,
       issuer,
+      ...(clientName && { clientName }),
       ...wanted,
       ...time,
     } as OrderStatement)
     const order = decodeAdminOrder({ statement, signature: keys.sign(statement) })
     if (this.registry.merge(order) === 'full')
       throw limitExceeded('number of admin orders', LIMITS.ordersMax + 1, LIMITS.ordersMax)
-    this.recordAccepted(order)
+    this.onAccepted(order, before)
     this.expel()
     await this.save()
     this.publish([order.signed])
@@ -300,17 +355,33 @@ export class OrdersDriver {
       else this.refuse(from, judgement, order)
       return judgement === 'forged' ? 'forged' : undefined
     }
+    if (this.isObsolete(order)) return undefined
+    const before = this.says(order.says.subject, order.says.field)
     const merged = this.registry.merge(order)
     if (merged === 'older' || merged === 'full') return this.refuse(from, merged, order)
     if (merged !== 'new') return undefined
-    this.recordAccepted(order)
+    this.onAccepted(order, before)
     return order
   }
 
-  private recordAccepted({ says }: DecodedAdminOrder): void {
+  private onAccepted(order: DecodedAdminOrder, before: OrderStatement | undefined): void {
+    const { escaped, transport } = this.init
+    const { subject, issuer, field } = order.says
+    const name = clientNameOf(order.says)
+    const node = this.nameOf(subject) ?? name
+    this.recordAccepted(order, node as NodeId | undefined)
+    if (!isStoppingField(field) || node === undefined) return
+    if (issuer !== subject) escaped.remove(node, field)
+    // A machine can also replace the order with one of its own, and lift that later.
+    else if (before?.on && before.issuer === transport.self && subject !== transport.self)
+      escaped.add({ subject, node, field, how: 'lifted' })
+    const replaced = this.list().filter((one) => name !== undefined && clientNameOf(one.says) === name)
+    for (const one of replaced) if (this.isObsolete(one)) this.registry.forget(one)
+  }
+
+  private recordAccepted({ says }: DecodedAdminOrder, node: NodeId | undefined): void {
     const { roster, logger, events, clock } = this.init
     const { field, on, reason, subject, issuer, wallMs } = says
-    const node = this.nameOf(subject)
     const by = roster.nameOf(issuer)
     logger.info({ member: node ?? subject, field, on, by, reason }, 'an admin order is in force')
     const why = reason === undefined ? {} : { why: reason }

@@ -37,7 +37,7 @@ export function dispatchAuthorityEvent(
       worker.leaseRevoked(event.lease.leaseId)
       return
     case 'legacy-left':
-      orders.forgetGone()
+      orders.clientLeft(event.node)
       return
     case 'state-installed':
       // Do not report missing leases during the wait after a takeover, because their holders may still be using them.

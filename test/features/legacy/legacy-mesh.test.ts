@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { CodedError, LIMITS, unixMs } from '../../../src/base/index.ts'
+import { CodedError, LIMITS, present, unixMs } from '../../../src/base/index.ts'
 import type { LegacyMesh } from '../../../src/http/index.ts'
+import { buildOrderFromRequest } from '../../../src/node/members/order-views.ts'
 import { legacyMeshAt, message, outcome, record } from '../../node/support/legacy-mesh.ts'
 import { TEST_CONFIG, VirtualMesh, type VirtualNode } from '../../node/support/virtual-mesh.ts'
 
@@ -250,6 +251,65 @@ describe('3 nodes: orders about nodes that joined over HTTP', () => {
       expect(mesh.get(name).node.orders.list()).toEqual([])
       expect(await ask(name, (at) => at.grant(`k-${name}`, 'n1'))).toMatchObject({ holderNodeId: 'n1' })
     }
+  })
+
+  /** As `populi admin quarantine n1` gives it. */
+  const command = (at: string, on: boolean) => {
+    const { orders, authority } = mesh.get(at).node
+    const subject = present(authority.machine.peerOf('n1') ?? orders.findGoneClient('n1'), 'n1')
+    const request = {
+      node: 'n1',
+      field: 'quarantine',
+      on,
+      reason: undefined,
+      until: undefined,
+      drainMs: undefined,
+    } as const
+    return outcome(mesh, orders.giveToAll(buildOrderFromRequest(subject, request, mesh.time.wall()), 1000))
+  }
+  const rejoin = async (at: string) => {
+    await value(at, (legacy) => legacy.leave('n1'))
+    await value(at, (legacy) => legacy.join(record('n1')))
+    await mesh.time.run(500)
+  }
+  const listEscaped = () =>
+    mesh.nodes.map(({ node }) => node.orders.escaped().map((one) => `${one.node} ${one.how}`))
+
+  it('a quarantine that has ended with a leave is reported until the command answers it, also while the client is away', async () => {
+    await value('a', (at) => at.join(record('n1')))
+    await value('a', (at) => at.quarantine('n1', true))
+    await value('a', (at) => at.leave('n1'))
+    await mesh.time.run(500)
+    expect(listEscaped()).toEqual(NAMES.map(() => ['n1 left']))
+
+    await command('b', true)
+    expect(listEscaped()).toEqual([[], [], []])
+    await value('a', (at) => at.join(record('n1')))
+    expect(await ask('c', (at) => at.grant('k', 'n1'))).toBe('lease.holder_quarantined')
+  })
+
+  it('the order of the command stays with the name, also for a node that was away, until any lift ends it for good', async () => {
+    await value('a', (at) => at.join(record('n1')))
+    await mesh.time.run(100)
+    const [away = '', here = ''] = followers()
+    for (const name of NAMES) if (name !== away) mesh.link(away, name, false)
+    await command(here, true)
+    await rejoin(here)
+    for (const name of NAMES) if (name !== away) mesh.link(away, name, true)
+    await mesh.time.run(3000)
+    for (const name of NAMES) {
+      expect(await ask(name, (at) => at.grant('k', 'n1'))).toBe('lease.holder_quarantined')
+      expect(await recordAt(name, 'n1')).toMatchObject({ quarantined: true })
+    }
+    await value('a', (at) => at.quarantine('n1', true))
+    await rejoin('a')
+    expect(await ask('b', (at) => at.grant('k', 'n1'))).toBe('lease.holder_quarantined')
+
+    await value('a', (at) => at.quarantine('n1', false))
+    await rejoin('a')
+    expect(await ask('b', (at) => at.grant('k', 'n1'))).toMatchObject({ holderNodeId: 'n1' })
+    expect(mesh.nodes.map(({ node }) => node.orders.list().length)).toEqual([1, 1, 1])
+    expect(listEscaped()).toEqual([[], [], []])
   })
 
   it('an order about a machine holds for whoever speaks in its name', async () => {

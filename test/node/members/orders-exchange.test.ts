@@ -138,6 +138,7 @@ describe('roster and orders on their way at the same time', () => {
         logger: silentLogger,
         events: { record: () => undefined },
         saved: [],
+        escaped: { list: () => [], add: () => undefined, remove: () => undefined },
         legacy: new LegacyOrderSubjects(
           new AuthorityStateMachine({ appliedIndex: logIndex(0), records: new Map() }),
         ),

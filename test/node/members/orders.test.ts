@@ -501,6 +501,25 @@ describe('what is no order is refused, counted and told', () => {
     expect(adminState('d', 'c')).toBeUndefined()
   })
 
+  it('3 nodes: the issuer of a quarantine remembers that its subject has lifted it, also by way of an order of its own', async () => {
+    await start(['a', 'b', 'c'])
+    const listEscaped = () => mesh.nodes.map(({ node }) => node.orders.escaped().map((one) => one.node))
+    for (const [at, on] of [
+      ['a', true],
+      ['b', true],
+      ['b', false],
+    ] as const) {
+      expect(listEscaped()).toEqual([[], [], []])
+      await give(at, quarantine('b', on))
+      await mesh.time.run(100)
+    }
+    await mesh.kill('a')
+    await mesh.boot('a')
+    expect(listEscaped()).toEqual([['b'], [], []])
+    await give('c', quarantine('b', false))
+    await mesh.time.until('a has the answer of c', () => listEscaped().flat().length === 0)
+  })
+
   it('an end in the past is refused at the issuer', async () => {
     await start(['a', 'b', 'c'])
     await expect(give('a', maintenance('b', -1))).rejects.toMatchObject({ code: 'input.invalid' })

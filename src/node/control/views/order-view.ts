@@ -21,6 +21,8 @@ export const orderSchema = z.lazy(() =>
     /** In the answer to a new order: the other machines that have confirmed it, and those that have not. */
     confirmed: list(nodeIdField).optional(),
     unconfirmed: list(nodeIdField).optional(),
+    /** In the answer to a quarantine or retirement: the node is an admin, so it can lift the order itself. */
+    canLift: z.boolean().optional(),
   }),
 )
 export type OrderView = z.infer<typeof orderSchema>

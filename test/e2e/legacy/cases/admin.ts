@@ -43,6 +43,29 @@ function orderCases(site: Site): void {
     expect(await ordersOf(site, id)).toEqual({ quarantined: false })
   })
 
+  test('a quarantine over HTTP ends with a leave, which is reported, and that of the command stays with the name', async () => {
+    const [client, id] = [site.client(), site.id('n')]
+    await client.join(joining(id))
+    await client.quarantine(id, true)
+    await client.leave(id)
+    await expect
+      .poll(() => site.node.cli(['status']))
+      .toContain(`the quarantine of the legacy client ${id} has ended`)
+    expect(await site.node.cli(['audit'])).toMatch(new RegExp(`node.quarantine_ended .* ${id}`))
+    await client.join(joining(id))
+    expect(await ordersOf(site, id)).toEqual({ quarantined: undefined })
+
+    await site.node.cli(['admin', 'quarantine', id])
+    await client.leave(id)
+    await client.join(joining(id))
+    expect(await ordersOf(site, id)).toEqual({ quarantined: true })
+    await client.leave(id)
+    expect(await site.node.cli(['status'])).not.toContain(`client ${id} has ended`)
+    expect(await site.node.cli(['admin', 'quarantine', id, '--off'])).toContain(`${id} is not in quarantine`)
+    await client.join(joining(id))
+    expect(await ordersOf(site, id)).toEqual({ quarantined: false })
+  })
+
   test('quarantine and maintenance do not block other requests', async () => {
     const [client, id, agent] = [site.client(), site.id('n'), site.agent()]
     await client.join(joining(id))
