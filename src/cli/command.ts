@@ -12,6 +12,7 @@ import {
   type RunEvent,
   type RunRequest,
   type StatusView,
+  type TaskUse,
   type TaskView,
   toJson,
 } from '../node/control/index.ts'
@@ -28,6 +29,13 @@ import { printable } from './render/text.ts'
 const LINE_FEED = 0x0a
 
 type Printed = Extract<RunEvent, { type: 'output' }>
+
+/** The task that a word means, and what the user should read about that choice. */
+export interface NamedTask {
+  readonly taskId: TaskId
+  readonly task?: TaskView
+  readonly lines: readonly string[]
+}
 
 /** The state of one CLI invocation. */
 export class Cli {
@@ -68,10 +76,22 @@ export class Cli {
     return this.deps.connect(this.dataDir, calls)
   }
 
-  /** Resolves the task id or name that the user entered. @param ends whether the command cancels or deletes something. */
-  async task(typed: string, ends = false): Promise<TaskId> {
+  /** Resolves the task id or name that the user entered, and says so if the task or a namesake was typed on another machine. */
+  async task(typed: string, use: TaskUse): Promise<TaskId> {
+    return this.announce(await this.findTask(typed, use))
+  }
+
+  /** As `task`, without a word. */
+  async findTask(typed: string, use: TaskUse): Promise<NamedTask> {
     const find = this.features.find(({ findTask }) => findTask)?.findTask
-    return (await find?.(this, typed, ends)) ?? taskId(typed)
+    return (await find?.(this, typed, use)) ?? { taskId: taskId(typed), lines: [] }
+  }
+
+  /** Prints each line once. The limit on notices must not hide which task a command takes. */
+  async announce({ taskId, lines }: NamedTask): Promise<TaskId> {
+    const { seen } = this.notices
+    for (const line of lines) if (!seen.has(line) && seen.add(line)) await this.tell(line)
+    return taskId
   }
 
   /** The `--profile` or `--data-dir` arguments that a suggested command needs to reach this node. */
@@ -217,13 +237,18 @@ export interface CliFeature extends SettingsContributor, TaskOptionsProvider {
   /** Why this machine has to stay on, although a keeper has the task. */
   findNeed?(cli: Cli, task: TaskView): Promise<string | undefined>
   /** Finds a task by name or id prefix. @returns `undefined` if the argument should be treated as a full task id. */
-  findTask?(cli: Cli, typed: string, ends: boolean): Promise<TaskId | undefined>
+  findTask?(cli: Cli, typed: string, use: TaskUse): Promise<NamedTask | undefined>
   /** Shortens the task ids in the commands of a notice. @returns `undefined` at once if it has none, so that it is not delayed. */
   shortenTaskIds?(cli: Cli, text: string): Promise<string> | undefined
   /** `populi attach`: the running tasks of all machines, or `undefined` when they cannot be fetched. */
   tasksOfMesh?(cli: Cli): Promise<readonly TaskView[] | undefined>
   /** `--all`: the user's tasks that match, oldest first. */
-  filterTasks?(cli: Cli, filters: TaskFilters, words: readonly string[]): Promise<readonly TaskView[]>
+  filterTasks?(
+    cli: Cli,
+    filters: TaskFilters,
+    words: readonly string[],
+    use: TaskUse,
+  ): Promise<readonly TaskView[]>
   /** `populi attach`, `cp` and `forward`: wakes a machine that is asleep, and returns when it answers. */
   wake?(cli: Cli, node: string): Promise<void>
   /** `populi explain` with an argument that is not a task id. @returns whether the feature has handled it. */

@@ -12,6 +12,7 @@ export {
   addParentCommand,
   Cli,
   type CliFeature,
+  type NamedTask,
   type SweepPart,
   type TaskFilters,
   VERBOSE_OPTION,
@@ -40,6 +41,7 @@ export {
 export { groupCommandsByHeading } from './help/layout.ts'
 export { absolutePath, type CliIo, createStreamSink, type OutputSink } from './io.ts'
 export { adaptErrorToDataDir } from './local-advice.ts'
+export { findMachineOrTask, wakePlaces } from './machine-or-task.ts'
 export { checkNodeSupportsOptions, checkNodeSupportsRequest, isOlderNode } from './older-node.ts'
 export {
   choiceOptionParser,
@@ -72,4 +74,3 @@ export { addTaskSelection, selectTasks, TASK_SINCE_MS_MAX, type TaskSelection } 
 export { awaitBestEffort } from './unless-slow.ts'
 export { promptWithoutEcho } from './unseen-input.ts'
 export { collectRetrySecrets } from './variable-options.ts'
-export { wakeNamedMachines } from './wake-machines.ts'

@@ -155,7 +155,7 @@ export async function completeRequest(cli: Cli, flags: TaskFlags, built: RunRequ
 export async function resolveDependencies(cli: Cli, typed: Dependencies = []): Promise<RunRequest['after']> {
   const after = new Map<TaskId, boolean>()
   for (const one of typed) {
-    const id = await cli.task(one.typed)
+    const id = await cli.task(one.typed, 'own')
     const parts = await listNamedParts(cli, one.typed, id)
     const known = parts.filter(({ task }) => task.source !== 'history' || task.taskId === id)
     const ends = known.map((part) => [part.task.taskId, one.anyEnd || isRepeated(part)] as const)

@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander'
 import { invalidInput, LIMITS, TASK_STATES } from '../base/index.ts'
-import type { TaskView } from '../node/control/index.ts'
+import type { TaskUse, TaskView } from '../node/control/index.ts'
 import type { Cli, TaskFilters } from './command.ts'
 import { choiceOptionParser, listGivenOptions, repeatableOptionParser, sinceOptionParser } from './options.ts'
 
@@ -44,6 +44,7 @@ export async function selectTasks(
   cli: Cli,
   selection: TaskSelection,
   words: readonly string[],
+  use: TaskUse,
 ): Promise<readonly TaskView[] | undefined> {
   const { all, from, state, on, before, members, since } = selection
   const isSelection = listGivenOptions({ all, from, state, on, before, members, since }).length > 0
@@ -51,7 +52,7 @@ export async function selectTasks(
   // An unset shell variable must not widen the selection to all tasks.
   if (!isSelection || [...words, from, on].some((word) => word?.trim() === ''))
     throw invalidInput('task', '', 'an id, a name, `last` or --all')
-  const tasks = await findFilteredTasks(cli, selection, words)
+  const tasks = await findFilteredTasks(cli, selection, words, use)
   if (tasks.length === 0 && !cli.json)
     await cli.tell(
       `no unfinished task from ${from ?? 'this machine'} matches; \`populi tasks --mesh\` lists those of all machines`,
@@ -63,8 +64,9 @@ export const findFilteredTasks = async (
   cli: Cli,
   filters: TaskFilters,
   words: readonly string[],
+  use: TaskUse = 'read',
 ): Promise<readonly TaskView[]> =>
-  (await cli.features.find((one) => one.filterTasks)?.filterTasks?.(cli, filters, words)) ?? []
+  (await cli.features.find((one) => one.filterTasks)?.filterTasks?.(cli, filters, words, use)) ?? []
 
 export function splitIntoIdBatches(tasks: readonly TaskView[]): readonly (readonly string[])[] {
   const ids = tasks.map(({ taskId }) => taskId)

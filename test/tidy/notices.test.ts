@@ -28,6 +28,8 @@ const TESTED_BY: Partial<Record<NoticeCode, readonly [file: string, expected: st
   'task.input_unused': ['cli/run', 'gets no standard input'],
   'task.started_again': ['cli/detached', 'started more than once'],
   'task.path_unreplaced': ['cli/notices', 'is not replaced.'],
+  'task.typed_elsewhere': ['features/anywhere/whose-task', '(train) was typed on attic'],
+  'task.name_shared': ['features/anywhere/whose-task', 'which was typed here, and not task'],
   'task.last_machine': ['cli/habits', 'only the last --on'],
   'task.placeholder': ['cli/array-options', 'is passed on as it is'],
   'task.env_file': ['cli/secrets', 'has no variables'],

@@ -14,7 +14,7 @@ export function addAttachCommand(cli: Cli, program: Command): void {
     examples: ['populi attach', 'populi attach 4711'],
     run: async (_, [id]) => {
       if (id !== undefined) {
-        const task = await cli.task(id)
+        const task = await cli.task(id, 'read')
         await reachMachineOf(cli, task)
         cli.exitCode = await attachTerminal(cli, task)
         return

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { isErrorWithCode, notice } from '../../base/index.ts'
+import { isErrorWithCode, notice, type TaskId, taskId } from '../../base/index.ts'
 import type { TaskView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { confirmWithUser } from '../confirm.ts'
@@ -37,13 +37,13 @@ export function addCancelCommand(cli: Cli, program: Command): void {
     ],
     run: async ({ force, yes, ...selection }, ids) => {
       await checkNodeSupportsOptions(cli, { '--force': force }, '0.3')
-      const selected = await selectTasks(cli, selection, ids)
+      const selected = await selectTasks(cli, selection, ids, 'own')
       if (selected?.length && !yes && !(await confirmCancel(cli, selected))) return
+      const cancelOne = (word: string): Promise<number> =>
+        selected ? cancel(cli, taskId(word), force === true, true) : cancelNamed(cli, word, force === true)
       const codes: number[] = []
       for (const batch of selected ? batchWaitingFirst(selected) : [ids])
-        codes.push(
-          ...(await Promise.all(batch.map((id) => cancel(cli, id, force === true, selected !== undefined)))),
-        )
+        codes.push(...(await Promise.all(batch.map(cancelOne))))
       cli.exitCode = codes.find((code) => code !== 0) ?? 0
     },
   })
@@ -72,18 +72,22 @@ function batchWaitingFirst(tasks: readonly TaskView[]): readonly (readonly strin
   ]
 }
 
-/** Cancels one task and returns an exit code. Errors are printed instead of thrown, so that the other tasks are still cancelled. */
-async function cancel(cli: Cli, id: string, force: boolean, mayHaveEnded: boolean): Promise<number> {
+/** Cancels a task, or all parts of a sweep. @returns an exit code. */
+async function cancelNamed(cli: Cli, typed: string, force: boolean): Promise<number> {
   try {
-    const named = await cli.task(id, true)
-    const open = (await listNamedParts(cli, id, named)).filter(isUnfinished)
-    if (open.length > 0) {
-      const codes = await Promise.all(
-        open.map(({ task }) => cancel(cli, task.taskId, force, open.length > 1)),
-      )
-      return Math.max(...codes)
-    }
-    const ended = await cli.client.cancel(named, force ? { force } : undefined)
+    const named = await cli.task(typed, 'end')
+    const open = (await listNamedParts(cli, typed, named)).filter(isUnfinished)
+    const ids = open.length > 0 ? open.map(({ task }) => task.taskId) : [named]
+    return Math.max(...(await Promise.all(ids.map((id) => cancel(cli, id, force, ids.length > 1)))))
+  } catch (thrown) {
+    return await reportError(thrown, cli, 'populi cancel')
+  }
+}
+
+/** Cancels one task and returns an exit code. Errors are printed instead of thrown, so that the other tasks are still cancelled. */
+async function cancel(cli: Cli, id: TaskId, force: boolean, mayHaveEnded: boolean): Promise<number> {
+  try {
+    const ended = await cli.client.cancel(id, force ? { force } : undefined)
     await cli.answer(ended, (task) => formatTaskEndSentence(task))
     if (!mayHaveEnded)
       await cli.notices.print(

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { CodedError } from '../../base/index.ts'
+import { CodedError, type TaskId } from '../../base/index.ts'
 import type { RunRequest } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { checkNodeSupportsRequest } from '../older-node.ts'
@@ -26,7 +26,7 @@ export function addExecCommand(cli: Cli, program: Command): void {
       await checkNodeSupportsRequest(cli, variables)
       // Commander keeps `--` in the arguments when a positional argument precedes it.
       const argv = words[0] === '--' ? words.slice(1) : words
-      const request = { argv, ...variables, ...(await locateRunningTask(cli, id)) }
+      const request = { argv, ...variables, ...(await locateRunningTask(cli, await cli.task(id, 'read'))) }
       if (tty === true) {
         cli.exitCode = await runWithRemoteTerminal(cli, request)
         return
@@ -43,8 +43,8 @@ export function addExecCommand(cli: Cli, program: Command): void {
 }
 
 /** Where a command must go to run inside a task. @throws CodedError `task.not_running`, `task.is_array` */
-export async function locateRunningTask(cli: Cli, typed: string): Promise<Pick<RunRequest, 'on' | 'inside'>> {
-  const task = await cli.client.task(await cli.task(typed))
+export async function locateRunningTask(cli: Cli, id: TaskId): Promise<Pick<RunRequest, 'on' | 'inside'>> {
+  const task = await cli.client.task(id)
   if (task.array && task.waits)
     throw new CodedError('task.is_array', { taskId: task.taskId, progress: task.waits })
   if (task.state !== 'running')

@@ -29,11 +29,11 @@ export function addExplainCommand(cli: Cli, program: Command): void {
 
 /** Resolves the argument to a task id. For compatibility, a model wins over a task of the same name. @returns `undefined` if a feature handled it. */
 async function taskOrOther(cli: Cli, typed: string): Promise<TaskId | undefined> {
-  if (/^\d*$/.test(typed)) return cli.task(typed)
+  if (/^\d*$/.test(typed)) return cli.task(typed, 'read')
   try {
     for (const feature of cli.features) if (await feature.explain?.(cli, typed)) return undefined
   } catch (thrown) {
-    return await cli.task(typed).catch(() => Promise.reject(thrown))
+    return await cli.task(typed, 'read').catch(() => Promise.reject(thrown))
   }
-  return cli.task(typed)
+  return cli.task(typed, 'read')
 }

@@ -28,7 +28,7 @@ export function addLogsCommand(cli: Cli, program: Command): void {
     run: async ({ follow = false, tail, attempt, labels, members = labels }, [id = '']) => {
       if (members) refuseConflictingOptions('--members', { '--tail': tail, '--attempt': attempt })
       await checkNodeSupportsOptions(cli, { '--attempt': attempt, '--members': members }, '0.3')
-      const task = await cli.task(id)
+      const task = await cli.task(id, 'read')
       const request = {
         follow,
         tail,

@@ -35,7 +35,7 @@ export function addRetryCommand(cli: Cli, program: Command): void {
         { '--force': force, '--env': options.env, '--env-file': options.envFile },
         '0.3',
       )
-      const named = await cli.task(id, force)
+      const named = await cli.task(id, force ? 'end' : 'own')
       const targets = onlyFailed ? await listFailures(cli, id, named, options) : [{ task: named }]
       for (const { task, ...chosen } of targets)
         await retry(cli, command, id, task, { ...options, argv, ...chosen })

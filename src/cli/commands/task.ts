@@ -37,7 +37,7 @@ export function addTaskCommand(cli: Cli, program: Command): void {
       if (file !== undefined) refuseConflictingOptions('--made', { 'a task': id })
       const made =
         file === undefined ? file : await cli.features.find((one) => one.findMaker)?.findMaker?.(cli, file)
-      const view = await cli.client.task(made?.taskId ?? (await cli.task(id ?? '')))
+      const view = await cli.client.task(made?.taskId ?? (await cli.task(id ?? '', 'read')))
       const task = made ? { ...view, madeAs: made.path, env: made.env } : view
       const error = await cli.errorOutput(task, 'stdout')
       await cli.answer(

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { listTasksOfRanges, type Notice, notice, type TaskId } from '../../base/index.ts'
+import { listTasksOfRanges, type Notice, notice, type TaskId, taskId } from '../../base/index.ts'
 import type { TaskView } from '../../node/control/index.ts'
 import { ArrayProgress } from '../array-progress.ts'
 import { addCommand, type Cli, VERBOSE_OPTION } from '../command.ts'
@@ -32,7 +32,12 @@ export function addWaitCommand(cli: Cli, program: Command): void {
       const countsEnded =
         members !== undefined || state.some((one) => ['completed', 'failed', 'cancelled'].includes(one))
       const since = selection.since ?? (countsEnded ? TASK_SINCE_MS_MAX : undefined)
-      const selected = await selectTasks(cli, { ...selection, ...(since !== undefined && { since }) }, ids)
+      const selected = await selectTasks(
+        cli,
+        { ...selection, ...(since !== undefined && { since }) },
+        ids,
+        'read',
+      )
       if (selected && since === undefined) await warnOfEarlierFailures(cli, selection, ids, selected)
       if (!quiet && !cli.io.stderr.isTerminal && selected?.some(({ isHeld }) => isHeld))
         await cli.tell('some of the tasks are held; `populi queue` lists them')
@@ -84,7 +89,7 @@ export async function warnIfUnreachable(cli: Cli, id: TaskId): Promise<void> {
 }
 
 async function findAwaitedTasks(cli: Cli, typed: string): Promise<readonly TaskId[]> {
-  const id = await cli.task(typed)
+  const id = await cli.task(typed, 'read')
   const parts = await listNamedParts(cli, typed, id)
   const open = parts.filter((part) => isUnfinished(part) || isOpenFailure(part) || part === parts.at(-1))
   return parts.length === 0 ? [id] : open.map(({ task }) => task.taskId)
@@ -94,7 +99,9 @@ async function wait(cli: Cli, ids: readonly string[], quiet: boolean, isNamed: b
   const leave = new AbortController()
   const progress = new ArrayProgress(cli)
   try {
-    const found = (await Promise.all(ids.map((typed) => findAwaitedTasks(cli, typed)))).flat()
+    const found = isNamed
+      ? (await Promise.all(ids.map((typed) => findAwaitedTasks(cli, typed)))).flat()
+      : ids.map((id) => taskId(id))
     if (!quiet) void progress.follow(found)
     let hasFolderless = false
     const notices: Notice[] = []

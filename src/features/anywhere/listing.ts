@@ -1,6 +1,6 @@
 /** Filters and sorts tasks for a query, and merges pages from several sources. */
 
-import { isListed, LIMITS, traitsOfView } from '../../base/index.ts'
+import { isListed, LIMITS, type NodeId, traitsOfView } from '../../base/index.ts'
 import { formatGridValues } from '../../base/values/index.ts'
 import type {
   TaskCursor,
@@ -21,6 +21,12 @@ const cursorOf = ({ createdUnixMs, taskId }: TaskCursor): TaskCursor => ({ creat
 /** The task's name, or the basename of its program if it has none. */
 export const nameOfTask = ({ name, argv: [program = ''] }: TaskView): string =>
   name ?? program.slice(program.lastIndexOf('/') + 1)
+
+/** The machine on which a task was typed. A run of a schedule and a model server belong to the mesh, and have none. */
+export const originOfTask = (
+  { typedOn, submitter, schedule, model }: TaskView,
+  self: NodeId,
+): NodeId | undefined => ((schedule ?? model) === undefined ? (typedOn ?? submitter ?? self) : undefined)
 
 export const nameWithValues = (task: TaskView): string =>
   `${nameOfTask(task)} ${formatGridValues(task.values ?? {})}`.trimEnd()

@@ -4,11 +4,12 @@ import { type TaskId, toCodedError } from '../../base/index.ts'
 import {
   type ControlDispatcher,
   defineCall,
+  foundTaskSchema,
   NO_AUDIT,
+  type TaskUse,
   taskLookupRequestSchema,
   taskPageSchema,
   taskQuerySchema,
-  taskSchema,
 } from '../../node/control/index.ts'
 import { ALL } from '../../node/roles/index.ts'
 
@@ -27,7 +28,7 @@ export const ANYWHERE_CALLS = {
     roles: ALL,
     input: taskLookupRequestSchema,
     findsTask: true,
-    output: taskPageSchema.pick({ unasked: true }).extend({ task: taskSchema }),
+    output: foundTaskSchema,
     audit: NO_AUDIT,
   }),
 }
@@ -39,14 +40,15 @@ export const isFullTaskId = (typed: string): boolean => /^[1-9]\d{12,15}$/.test(
 export async function findTaskIdByName(
   control: Pick<ControlDispatcher, 'as'>,
   typed: string,
+  use: TaskUse,
 ): Promise<TaskId | undefined> {
   if (isFullTaskId(typed)) return typed as TaskId
   try {
-    return (await control.as('node', ANYWHERE_CALLS).findTask({ typed, ends: false })).task.taskId
+    return (await control.as('node', ANYWHERE_CALLS).findTask({ typed, ends: false, use })).task.taskId
   } catch (thrown) {
     if (toCodedError(thrown).code === 'task.ambiguous') throw thrown
     return /^[1-9]\d{0,15}$/.test(typed) ? (typed as TaskId) : undefined
   }
 }
 
-export { abridgeTaskView, nameOfTask, nameWithValues } from './listing.ts'
+export { abridgeTaskView, nameOfTask, nameWithValues, originOfTask } from './listing.ts'

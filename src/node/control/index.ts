@@ -71,16 +71,20 @@ export {
   type SwitchRequest,
 } from './views/switch-view.ts'
 export {
+  type FoundTask,
+  foundTaskSchema,
   type TaskCursor,
   type TaskLookupRequest,
   type TaskPage,
   type TaskQuery,
+  type TaskUse,
   taskLookupRequestSchema,
   taskPageSchema,
   taskQuerySchema,
   type UnqueriedNode,
 } from './views/task-list-view.ts'
 export {
+  type CancelOptions,
   changedRetrySchema,
   type DownloadStateView,
   type ExcludedPathView,

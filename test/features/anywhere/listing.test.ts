@@ -8,7 +8,8 @@ import {
 } from '../../../src/features/anywhere/listing.ts'
 import { findTask } from '../../../src/features/anywhere/node/task-names.ts'
 import type { TaskQuery, TaskView } from '../../../src/node/control/index.ts'
-import { DONE, QUEUED } from '../../node/control/fake-control.ts'
+import { ATTIC, DONE, QUEUED } from '../../node/control/fake-control.ts'
+import { createNameSources } from './name-sources.ts'
 
 const task = (id: number, createdUnixMs: number, more: Partial<TaskView> = {}) =>
   ({ ...DONE, taskId: taskId(`${id}`), createdUnixMs, ...more }) as TaskView
@@ -75,24 +76,11 @@ describe('the task that a person means', () => {
     task(900, 3, { name: '2026' }),
     task(901, 4, { name: '2026[1]', partOf: taskId('900') }),
     task(20261, 0),
-    task(77, 6, { name: 'nightly' }),
+    task(77, 6, { name: 'nightly', schedule: 'nightly' }),
   ]
-  const others = [task(555, 5, { name: 'train' })]
-  const find = async (typed: string, ends = false) => {
-    const found = await findTask(
-      {
-        mesh: true,
-        search: async (query) => ({
-          ...selectTaskPage(query.mesh ? [...own, ...others] : own, query),
-          unasked: [],
-        }),
-        own: (id) => own.find((one) => one.taskId === id),
-        isLast: ({ name }) => name !== 'nightly',
-      },
-      { typed, ends },
-    )
-    return Number(found.task.taskId)
-  }
+  const others = [task(555, 5, { name: 'train', submitter: ATTIC }), task(656, 7, { submitter: ATTIC })]
+  const find = async (typed: string, ends = false) =>
+    Number((await findTask(createNameSources([...own, ...others]), { typed, ends })).task.taskId)
 
   test.each([
     ['a whole id that begins another one', '4711', false, 4711],
@@ -100,7 +88,8 @@ describe('the task that a person means', () => {
     ['the beginning of an array and its members', '90', false, 900],
     ['a name that also begins an id', '2026', false, 900],
     ['a member', '2026[1]', false, 901],
-    ['the newest of a name', 'train', false, 555],
+    ['an own unfinished one before a newer one of the name', 'train', false, 47110],
+    ['the run of a schedule', 'nightly', true, 77],
     ['the only unfinished one of a name, to end it', 'train', true, 47110],
     ['the last that was typed here', 'last', false, 900],
   ])('%s', async (_, typed, ends, id) => expect(await find(typed, ends)).toBe(id))
@@ -112,9 +101,43 @@ describe('the task that a person means', () => {
 })
 
 test('a member on another machine is found by its whole id, however short that is', async () => {
-  const tasks = [task(4500, 1), task(4501, 2, { partOf: taskId('4500') })]
-  const search = async (query: TaskQuery) => ({ ...selectTaskPage(tasks, query), unasked: [] })
-  const sources = { mesh: true, search, own: () => undefined, isLast: () => true }
+  const sources = createNameSources([
+    task(4500, 1, { submitter: ATTIC }),
+    task(4501, 2, { submitter: ATTIC, partOf: taskId('4500') }),
+  ])
   const find = async (typed: string) => (await findTask(sources, { typed, ends: false })).task.taskId
   expect([await find('4501'), await find('450')]).toEqual(['4501', '4500'])
+})
+
+describe('a name that was also used on another machine', () => {
+  const theirs = (id: number, more: Partial<TaskView> = {}) =>
+    task(id, id, { name: 'train', submitter: ATTIC, ...unfinished, ...more })
+  const end = (typed: string, tasks: readonly TaskView[]) =>
+    findTask(createNameSources(tasks), { typed, ends: true })
+
+  test.each([
+    ['at their own submitter', {}],
+    ['kept by this machine', { submitter: undefined, typedOn: ATTIC }],
+  ])('300 newer tasks %s do not hide the own one', async (_, where) => {
+    const many = Array.from({ length: 300 }, (_, at) => theirs(at + 2, where))
+    expect(await end('train', [task(1, 1, { name: 'train' }), ...many])).toMatchObject({
+      task: { taskId: '1' },
+      other: { taskId: '301' },
+    })
+  })
+
+  test('the refusal to choose among own tasks names the other one apart', async () => {
+    const own = [1, 2].map((id) => task(id, id, { name: 'train' }))
+    await expect(end('train', [...own, theirs(3)])).rejects.toThrow(
+      /: 2 \(.*, 1 \(.*; task 3 .* was typed on attic/,
+    )
+  })
+
+  test('a member that only the other sweep has is refused', async () => {
+    const member = theirs(8, { name: 'train[7]', partOf: taskId('2') })
+    expect((await end('train[7]', [theirs(2), member])).task.taskId).toBe('8')
+    await expect(end('train[7]', [task(1, 1, { name: 'train' }), theirs(2), member])).rejects.toThrow(
+      /task 8 .* was typed on attic/,
+    )
+  })
 })

@@ -3,6 +3,7 @@ import { CodedError, taskId } from '../../../src/base/index.ts'
 import { findTask } from '../../../src/features/anywhere/node/task-names.ts'
 import { cli, type Setup } from '../../cli/support.ts'
 import { FakeControl, QUEUED } from '../../node/control/fake-control.ts'
+import { createNameSources } from './name-sources.ts'
 
 const ARRAY = '123456789012345'
 const MEMBER = '123456789012346'
@@ -41,9 +42,7 @@ test('pipes and --json keep the whole id', async () => {
 })
 
 test('the short id is accepted, and an ambiguous one is refused with the candidates', async () => {
-  const search = async (query: Parameters<typeof control.searchTasks>[0]) => control.searchTasks(query)
-  const find = (typed: string) =>
-    findTask({ mesh: true, search, own: () => undefined, isLast: () => true }, { typed, ends: true })
+  const find = (typed: string) => findTask(createNameSources(control.tasks()), { typed, ends: true })
   expect((await find('12345678')).task.taskId).toBe(ARRAY)
   await expect(find('22222222')).rejects.toThrow(new RegExp(`(?=.*${TWINS[0]})(?=.*${TWINS[1]})`))
 })

@@ -1,8 +1,8 @@
 import { CodedError, invalidInput, LIMITS, TASK_STATES, traitsOfView } from '../../../base/index.ts'
 import type { Cli, TaskFilters } from '../../../cli/index.ts'
 import { readShownState } from '../../../cli/render/index.ts'
-import type { TaskView } from '../../../node/control/index.ts'
-import { nameOfTask } from '../listing.ts'
+import type { TaskUse, TaskView } from '../../../node/control/index.ts'
+import { nameOfTask, originOfTask } from '../listing.ts'
 import { buildTaskQuery, collectTasks, ENDED_STATES } from './tasks.ts'
 
 /** Finds the tasks for `--all`. The mesh has no user accounts, so a user's tasks are those that were submitted on one machine. */
@@ -10,6 +10,7 @@ export async function filterTasks(
   cli: Cli,
   filters: TaskFilters,
   words: readonly string[],
+  use: TaskUse,
 ): Promise<readonly TaskView[]> {
   const { from, state, since, on, members } = filters
   const { nodeId: self, role } = await cli.client.status()
@@ -17,7 +18,7 @@ export async function filterTasks(
   const worker = on === undefined ? undefined : await findNode(cli, '--on', on)
   // An admin always asks the mesh, because its own records of kept tasks are some seconds old.
   const mesh = role === 'admin' || origin !== self
-  const query = await buildTaskQuery(cli, filters, words)
+  const query = await buildTaskQuery(cli, filters, words, use)
   const states = TASK_STATES.filter((one) => since !== undefined || !ENDED_STATES.includes(one))
   const { tasks, unasked } = await collectTasks(
     cli,
@@ -28,7 +29,7 @@ export async function filterTasks(
     if (origin !== self || tasks.some(({ submitter }) => submitter === node))
       await cli.tell(`the tasks that ${node} keeps may be missing or outdated, because ${why}`)
   const matching = tasks
-    .filter(({ typedOn, submitter = self }) => members !== undefined || (typedOn ?? submitter) === origin)
+    .filter((task) => (members !== undefined && from === undefined) || originOfTask(task, self) === origin)
     .filter(({ node, queuedFor }) => worker === undefined || (queuedFor ?? node) === worker)
     .filter((task) => state?.includes(readShownState(task)) ?? true)
     // A script that runs as a task must not wait for itself.

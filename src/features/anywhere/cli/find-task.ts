@@ -1,7 +1,8 @@
-import { LIMITS, type TaskId, toCodedError } from '../../../base/index.ts'
-import { awaitBestEffort, type Cli, type SweepPart } from '../../../cli/index.ts'
-import { CORE_CALLS, type TaskView } from '../../../node/control/index.ts'
-import { formatUnqueriedNodes, nameOfTask } from '../listing.ts'
+import { LIMITS, type Notice, notice, toCodedError } from '../../../base/index.ts'
+import { awaitBestEffort, type Cli, type NamedTask, type SweepPart } from '../../../cli/index.ts'
+import { readShownState } from '../../../cli/render/index.ts'
+import { CORE_CALLS, type FoundTask, type TaskUse, type TaskView } from '../../../node/control/index.ts'
+import { formatUnqueriedNodes, nameOfTask, originOfTask } from '../listing.ts'
 import { ANYWHERE_CALLS, isFullTaskId } from '../spec.ts'
 import { listSweepTasks, splitSweep } from '../sweep.ts'
 
@@ -11,19 +12,47 @@ export function ignoreUnknownCallError(thrown: unknown): undefined {
   return undefined
 }
 
-/** Resolves a task name, id prefix or `last` to a task id. @returns `undefined` if `typed` should be used as a full id. */
-export async function findTask(cli: Cli, typed: string, ends: boolean): Promise<TaskId | undefined> {
-  if (isFullTaskId(typed) || typed === '') return undefined
-  const found = await cli.clientOf(ANYWHERE_CALLS).findTask({ typed, ends }).catch(ignoreUnknownCallError)
-  if (found === undefined) return undefined
+/** Resolves a task name, id prefix or `last`. @returns `undefined` if `typed` should be used as a full id. */
+export async function findTask(cli: Cli, typed: string, use: TaskUse): Promise<NamedTask | undefined> {
+  const isForPerson = !cli.json && cli.io.stderr.isTerminal
+  const isId = isFullTaskId(typed)
+  // A script that reads a task by its id gets the bytes of that task and nothing else.
+  if (typed === '' || (isId && use === 'read' && !isForPerson)) return undefined
+  const lookup = cli.clientOf(ANYWHERE_CALLS).findTask({ typed, ends: use === 'end', use })
+  // An id needs no lookup, except to learn where it was typed. The command itself reports a task that cannot be found.
+  const found = await lookup.catch(isId ? () => undefined : ignoreUnknownCallError)
+  if (found === undefined || (isId && found.task.taskId !== typed)) return undefined
   const { task, unasked } = found
+  const lines = listOriginNotices(found).map(({ text }) => text)
   // A name says enough, unless a machine that was not asked may have a newer one.
-  const isChoice = !task.taskId.startsWith(typed) && (typed === 'last' || unasked.length > 0)
-  if (isChoice && !cli.json && cli.io.stderr.isTerminal) {
+  if (isForPerson && !task.taskId.startsWith(typed) && (typed === 'last' || unasked.length > 0)) {
     const name = typed === 'last' ? ` (${nameOfTask(task)})` : ''
-    await cli.tell(`${typed} is task ${task.taskId}${name}${formatUnqueriedNodes(unasked)}`)
+    lines.unshift(`${typed} is task ${task.taskId}${name}${formatUnqueriedNodes(unasked)}`)
   }
-  return task.taskId
+  return { taskId: task.taskId, task, lines }
+}
+
+function listOriginNotices({ task, other, self }: FoundTask): Notice[] {
+  if (self === undefined) return []
+  const describeOrigin = (one: TaskView): string => {
+    const origin = originOfTask(one, self)
+    return origin === undefined
+      ? 'started by the mesh'
+      : origin === self
+        ? 'typed here'
+        : `typed on ${origin}`
+  }
+  const fields = { task: task.taskId, name: nameOfTask(task) }
+  if (other !== undefined)
+    return notice('task.name_shared', {
+      ...fields,
+      origin: describeOrigin(task),
+      other: other.taskId,
+      state: readShownState(other),
+      otherOrigin: describeOrigin(other),
+    })
+  const node = originOfTask(task, self)
+  return notice('task.typed_elsewhere', { ...fields, node: node === self ? undefined : node })
 }
 
 /** A whole id in a `populi …` command, before any `--`. */

@@ -140,7 +140,7 @@ const readRows = (cli: Cli, tasks: readonly TaskView[]): Promise<Row[]> =>
   )
 
 async function list(cli: Cli, options: QueueOptions, words: readonly string[]): Promise<void> {
-  const tasks = sortInQueueOrder((await filterTasks(cli, options, words)).filter(isWaiting))
+  const tasks = sortInQueueOrder((await filterTasks(cli, options, words, 'read')).filter(isWaiting))
   const rows = cli.json ? [] : await readRows(cli, tasks)
   const columns = rows.some(formatPlace)
     ? COLUMNS.toSpliced(3, 0, { title: 'PLACE', cell: formatPlace })
@@ -159,10 +159,10 @@ async function steerAll(
   words: readonly string[],
   request: SteerRequest,
 ): Promise<void> {
-  const selected = (await selectTasks(cli, options, words))?.filter(isWaiting)
+  const selected = (await selectTasks(cli, options, words, 'own'))?.filter(isWaiting)
   if (selected?.length === 0 && !cli.json) await cli.tell('no waiting task was changed')
   const named: TaskView[] = []
-  for (const word of selected ? [] : words) named.push(await cli.client.task(await cli.task(word, true)))
+  for (const word of selected ? [] : words) named.push(await cli.client.task(await cli.task(word, 'end')))
   // A released task can start at once, so the first in the queue is released first.
   const tasks = options.next && !selected ? named : sortInQueueOrder(selected ?? named)
   const passed = new Set<TaskId>()

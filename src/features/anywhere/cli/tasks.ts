@@ -22,7 +22,7 @@ import {
   renderTable,
   stateColour,
 } from '../../../cli/render/index.ts'
-import type { TaskPage, TaskQuery, TaskState, TaskView } from '../../../node/control/index.ts'
+import type { TaskPage, TaskQuery, TaskState, TaskUse, TaskView } from '../../../node/control/index.ts'
 import { compareTasksNewestFirst, nameWithValues, selectTaskPage } from '../listing.ts'
 import { ANYWHERE_CALLS } from '../spec.ts'
 import { ignoreUnknownCallError } from './find-task.ts'
@@ -97,7 +97,7 @@ async function list(cli: Cli, options: TasksOptions, words: readonly string[]): 
   const { all, state, mesh = false, members } = options
   const isMany = all === true || (state ?? members ?? options.since) !== undefined
   const { limit = isMany ? MANY_LISTED : ENDED_LISTED } = options
-  const query = { ...(await buildTaskQuery(cli, options, words)), onlyListed: !(all || cli.json) }
+  const query = { ...(await buildTaskQuery(cli, options, words, 'read')), onlyListed: !(all || cli.json) }
   const states = state ?? TASK_STATES
   const [unfinished, ended] = await Promise.all([
     collectTasks(
@@ -135,11 +135,12 @@ export async function buildTaskQuery(
   cli: Cli,
   options: TasksOptions,
   words: readonly string[],
+  use: TaskUse,
 ): Promise<Omit<TaskQuery, 'limit'>> {
   const { mesh, since, on: node, members, before } = options
   await checkNodeSupportsOptions(cli, { '--mesh': mesh, '--members': members }, '0.3')
-  const array = members === undefined ? undefined : await cli.client.task(await cli.task(members))
-  const cursor = before === undefined ? undefined : await cli.client.task(await cli.task(before))
+  const array = members === undefined ? undefined : await cli.client.task(await cli.task(members, use))
+  const cursor = before === undefined ? undefined : await cli.client.task(await cli.task(before, use))
   return {
     node,
     text: words.join(' '),

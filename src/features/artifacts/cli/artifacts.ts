@@ -13,7 +13,7 @@ export function addArtifactsCommand(cli: Cli, program: Command): void {
       'A command writes them into the folder $POPULI_ARTIFACTS. They come to this machine while it runs, and `populi dashboard` shows them.',
     examples: ['populi artifacts 4711', 'populi artifacts 4711 loss.png > loss.png'],
     run: async ({ add }, [typed = '', name]) => {
-      const id = await cli.task(typed)
+      const id = await cli.task(typed, add === undefined ? 'read' : 'own')
       const view = await cli
         .clientOf(ARTIFACT_CALLS)
         .artifacts(id, { add: add && absolutePath(cli.io, add), fetches: true })

@@ -45,10 +45,11 @@ export function StopTaskButton({
   task: MeshTaskView
   scene: DashboardContext
 }): VNode | null {
-  const { taskId, name, node, submitter } = task
+  const { taskId, name, node, submitter, typedOn = submitter } = task
   const isOwn = submitter === scene.view.node
   if (hasEnded(task) || !(isOwn ? scene.may.stop : scene.may.stopAny)) return null
-  const question = `Stop "${name}"${node === undefined ? '' : ` on ${node}`}?`
+  const whose = typedOn === scene.view.node ? '' : ` It was typed on ${typedOn}.`
+  const question = `Stop "${name}"${node === undefined ? '' : ` on ${node}`}?${whose}`
   const asked = findOnlineRemoteSubmitter(task, scene.view)
   const done = (): string => `"${name}" ${asked === undefined ? 'was stopped' : 'is being stopped'}.`
   const run = (): Promise<string> =>

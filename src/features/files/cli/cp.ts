@@ -13,12 +13,13 @@ import {
   addCommand,
   type Cli,
   type CliIo,
+  findMachineOrTask,
   TransferProgressLine,
   VERBOSE_OPTION,
-  wakeNamedMachines,
+  wakePlaces,
 } from '../../../cli/index.ts'
 import { createColourizer, formatCopySummary } from '../../../cli/render/index.ts'
-import { toJson } from '../../../node/control/index.ts'
+import { type TaskUse, toJson } from '../../../node/control/index.ts'
 import { type CopyNotice, type CopyRequestView, FILES_CALLS, namesFolderContents } from '../spec.ts'
 
 type End = CopyRequestView['from']
@@ -42,11 +43,19 @@ export function addCp(cli: Cli, program: Command): void {
       if (target === '' || target === '-') throw invalidInput('target', target, 'a path, such as . or attic:')
       const to = endOf(cli.io, target)
       const needsSlash = sources.length !== 1 && !/(^|\/)$/.test(to.path)
-      await wakeNamedMachines(
+      const [into, ...from] = await Promise.all([
+        locate(cli, needsSlash ? { ...to, path: `${to.path}/` } : to, 'own'),
+        ...sources.map((source) => locate(cli, source, 'read')),
+      ])
+      await wakePlaces(
         cli,
-        [...sources, to].flatMap(({ node }) => node ?? []),
+        [into, ...from].flatMap(({ place }) => place ?? []),
       )
-      await copyAll(cli, sources, needsSlash ? { ...to, path: `${to.path}/` } : to)
+      await copyAll(
+        cli,
+        from.map(({ end }) => end),
+        into.end,
+      )
     },
   })
     .argument('<source>', 'a path here, NODE:PATH or TASK:PATH; a name with a colon here is written ./a:b')
@@ -56,6 +65,12 @@ export function addCp(cli: Cli, program: Command): void {
     )
     .option(...VERBOSE_OPTION)
     .option('-r, --recursive', 'accepted like that of `cp`: folders are always copied with what is in them')
+}
+
+/** Puts the id of a task in the place of its name. */
+async function locate<Typed extends End>(cli: Cli, end: Typed, use: TaskUse) {
+  const place = end.node === undefined ? undefined : await findMachineOrTask(cli, end.node, use)
+  return { end: { ...end, node: place?.word }, place }
 }
 
 /** `isDot`: typed as `.` or `..`, which mean the folder itself, although `cp -r` copies what is in it. */

@@ -52,9 +52,9 @@ export function addFiles(cli: Cli, program: Command): void {
       else if (options.to !== undefined) await copyResults(cli, task, options.to, options)
       else if (task === undefined)
         await (options.get && options.attempt === undefined ? getAllResults : showKept)(cli, options)
-      else if (options.on !== undefined) await showKeptResults(cli, await cli.task(task), options)
+      else if (options.on !== undefined) await showKeptResults(cli, await cli.task(task, 'read'), options)
       else {
-        const id = await cli.task(task, options.delete)
+        const id = await cli.task(task, options.delete ? 'end' : options.get ? 'own' : 'read')
         await showResults(cli, id, options)
         if (options.get && options.attempt === undefined)
           await getEarlierAttempts(cli, await cli.client.task(id))
@@ -125,7 +125,7 @@ async function copyResults(
     throw invalidInput('--to', to, 'a task only without --get, --delete, --on and --attempt')
   await checkNodeSupportsOptions(cli, { '--to': to }, '0.4')
   await checkNodeSupportsOptions(cli, { '--inputs': inputs }, '0.5')
-  const task = await cli.task(name)
+  const task = await cli.task(name, 'own')
   const copied = await cli.clientOf(FILES_CALLS).copyResults({ task, to: resolve(cli.io.cwd, to), inputs })
   await cli.answer(
     copied,
@@ -144,7 +144,7 @@ async function restoreDisplaced(cli: Cli, name: string | undefined, options: Fil
   if (get || deletes || inputs || (on ?? attempt) !== undefined)
     throw invalidInput('--restore', 'other options', 'a task, and at most --to')
   await checkNodeSupportsOptions(cli, { '--restore': true }, '0.6')
-  const task = await cli.task(name)
+  const task = await cli.task(name, 'own')
   const restored = await cli.clientOf(FILES_CALLS).restore({ task, to: to && resolve(cli.io.cwd, to) })
   await cli.answer(restored, () => `${formatFileCountAndSize(restored)} restored\n`)
   if (restored.beside.length > 0)

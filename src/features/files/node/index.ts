@@ -172,7 +172,7 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
   })
   const pathIn = createTaskPathResolver({ ...parts, placeOf: (id) => placeOf(host, id) })
   const inTask: TaskPathResolver = async (name, path, use) => {
-    const id = await findTaskIdByName(host.control, name)
+    const id = await findTaskIdByName(host.control, name, use === 'target' ? 'own' : 'read')
     if (id === undefined) return undefined
     const [endpoint, task] = await Promise.all([
       submitter.get(id)

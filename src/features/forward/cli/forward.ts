@@ -7,7 +7,7 @@ import {
   type ValueKind,
   wordKind,
 } from '../../../base/values/index.ts'
-import { absolutePath, addCommand, type Cli, wakeNamedMachines } from '../../../cli/index.ts'
+import { absolutePath, addCommand, type Cli, findMachineOrTask, wakePlaces } from '../../../cli/index.ts'
 import { type Colour, createColourizer, printable } from '../../../cli/render/index.ts'
 import { toJson } from '../../../node/control/index.ts'
 import { FORWARD_CALLS, type ForwardNotice, type ForwardRequest } from '../spec.ts'
@@ -46,13 +46,16 @@ export function addForward(cli: Cli, program: Command): void {
       'populi forward 4711 8888',
       'populi forward attic 5432 --socket ./postgres.sock',
     ],
-    run: async ({ socket }, [to = '', ...words]) => {
+    run: async ({ socket }, [typed = '', ...words]) => {
       const ports = words.map((word) => parseValueOrThrow(portsKind, 'port', word))
       if (socket !== undefined && ports.length > 1)
         throw invalidInput('--socket', socket, 'one port beside it')
       const path = socket === undefined ? undefined : absolutePath(cli.io, socket)
+      const place = await findMachineOrTask(cli, typed, 'read')
+      // The name of a server also means the tasks that replace it.
+      const to = place.task?.server !== undefined && place.task.name === typed ? typed : place.word
       // The port opens even if waking fails, because somebody may still switch the machine on.
-      await wakeNamedMachines(cli, [to]).catch((thrown: unknown) =>
+      await wakePlaces(cli, [place]).catch((thrown: unknown) =>
         say(cli, printable(toCodedError(thrown).message), 'yellow'),
       )
       await Promise.all(ports.map((one) => keepOpen(cli, { to, ...one, socket: path })))

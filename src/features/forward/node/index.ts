@@ -30,7 +30,8 @@ export function create(host: Host): FeatureParts<typeof FORWARD_CALLS> {
     handlers: {
       forward: async (request, ...reader) => {
         const to = host.core.existing(request.to)
-        const task = registry.peerOf(to) === undefined ? await findTaskIdByName(host.control, to) : undefined
+        const task =
+          registry.peerOf(to) === undefined ? await findTaskIdByName(host.control, to, 'read') : undefined
         const view = task && (await host.control.as('node', CORE_CALLS).task(task))
         if (view?.array && view.waits)
           throw new CodedError('task.is_array', { taskId: view.taskId, progress: view.waits })

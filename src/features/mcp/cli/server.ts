@@ -111,16 +111,26 @@ class ToolCalls {
   async answer(tool: Tool, given: Given, agent: string, signal: AbortSignal): Promise<CallToolResult> {
     const { deps } = this.cli
     const connect: CliDeps['connect'] = (dataDir, calls) => deps.connect(dataDir, calls, undefined, agent)
-    const cli = createCapturingCli(this.cli, this.rights.root, { ...deps, connect })
+    const told: string[] = []
+    const cli = createCapturingCli(this.cli, this.rights.root, { ...deps, connect }, told)
+    const listNotes = (): string[] => told.map((line) => formatForAgent(cli, line))
     const call = { cli, agent, signal, rights: this.rights, begunMs: performance.now(), inTurn: this.inTurn }
     try {
       Object.assign(cli, resolveDataDirOptions(this.mesh, cli.io))
       const result = await withCallTimeout(call, LIMITS.agentCallMsMax, () => this.start(tool, call, given))
       if (result === undefined)
         throw new CodedError('agent.timeout', { seconds: LIMITS.agentCallMsMax / 1000 })
-      return { content: [{ type: 'text', text: JSON.stringify(result) }] }
+      return {
+        content: [
+          {
+            type: 'text',
+            text: JSON.stringify(told.length > 0 ? { notes: listNotes(), ...result } : result),
+          },
+        ],
+      }
     } catch (thrown) {
-      return { isError: true, content: [{ type: 'text', text: sentenceFor(toCodedError(thrown), cli) }] }
+      const text = [...listNotes(), sentenceFor(toCodedError(thrown), cli)].join('\n')
+      return { isError: true, content: [{ type: 'text', text }] }
     }
   }
 

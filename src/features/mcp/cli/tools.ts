@@ -3,7 +3,7 @@
 import type { z } from 'zod'
 import { CodedError, LIMITS, MiB, type TaskId, toCodedError } from '../../../base/index.ts'
 import { formatReasonSentence } from '../../../cli/render/index.ts'
-import type { TaskDetailView } from '../../../node/control/index.ts'
+import type { TaskDetailView, TaskUse } from '../../../node/control/index.ts'
 import type { TaskOption } from '../../../node/task-options/index.ts'
 import { ANYWHERE_CALLS } from '../../anywhere/spec.ts'
 import { FILES_CALLS } from '../../files/spec.ts'
@@ -78,7 +78,7 @@ const READING = {
     readOnly: true,
     input: { task },
     run: async (call, args) => {
-      const found = await detailOf(call, args.task)
+      const found = await detailOf(call, args.task, 'read')
       const { demand, usage, createdUnixMs } = found
       const facts = {
         command: formatTaskCommand(found),
@@ -99,7 +99,7 @@ const READING = {
         .describe('the position in bytes, 0 by default; -2000 reads the last 2000 bytes'),
     },
     run: async (call, { task: typed, from = 0 }) => {
-      const found = await detailOf(call, typed)
+      const found = await detailOf(call, typed, 'read')
       const output = await readOutputPage(call, found, Math.trunc(from))
       return { task: found.taskId, state: found.state, outputBytes: found.outputBytes, output }
     },
@@ -110,7 +110,7 @@ const READING = {
     readOnly: true,
     input: { task, wait_seconds },
     run: async (call, args) => {
-      const id = await call.cli.task(args.task)
+      const id = await call.cli.task(args.task, 'read')
       await waitFor(call, id, args.wait_seconds)
       return reportWithOutput(call, id)
     },
@@ -149,7 +149,7 @@ const buildChangingTools = (options: Record<never, never>) => ({
     readOnly: false,
     input: { task },
     run: async (call, args) => {
-      const { taskId: id } = await ownTask(call, args.task, 'cancel')
+      const { taskId: id } = await ownTask(call, args.task, 'end', 'cancel')
       await withCallTimeout(call, LIMITS.agentWaitMsMax, () => cancel(call, id))
       return buildTaskReport(call, await call.cli.client.task(id))
     },
@@ -160,7 +160,7 @@ const buildChangingTools = (options: Record<never, never>) => ({
     readOnly: false,
     input: { task },
     run: async (call, args) => {
-      const { taskId, folder, submitter } = await ownTask(call, args.task, 'download the files of')
+      const { taskId, folder, submitter } = await ownTask(call, args.task, 'own', 'download the files of')
       if (folder === undefined) throw new CodedError('task.files_absent', { taskId })
       if (submitter !== undefined)
         throw new CodedError('agent.not_allowed', { what: `download files to ${submitter}` })
@@ -204,12 +204,12 @@ async function machines({ cli, rights }: AgentCall): Promise<object> {
   }
 }
 
-const detailOf = async ({ cli }: AgentCall, typed: string, ends = false): Promise<TaskDetailView> =>
-  cli.client.task(await cli.task(typed, ends))
+const detailOf = async ({ cli }: AgentCall, typed: string, use: TaskUse): Promise<TaskDetailView> =>
+  cli.client.task(await cli.task(typed, use))
 
 /** Looks up a task and checks that an agent submitted it. @throws CodedError `agent.not_allowed` */
-async function ownTask(call: AgentCall, typed: string, verb: string): Promise<TaskDetailView> {
-  const found = await detailOf(call, typed, verb === 'cancel')
+async function ownTask(call: AgentCall, typed: string, use: TaskUse, verb: string): Promise<TaskDetailView> {
+  const found = await detailOf(call, typed, use)
   if (isAgentTask(found.demand)) return found
   throw new CodedError('agent.not_allowed', {
     what: `${verb} task ${found.taskId}, because it is not known as the task of an agent`,

@@ -181,9 +181,15 @@ function paneBody(what: TopScreenData, state: TopState, display: Display, height
 function footer(view: TopView, state: TopState): Line {
   const { asksToStop, isTyping, filter, notice, pane } = state
   if (asksToStop !== undefined) {
-    const { name, node } = findTaskByKey(view, `task ${asksToStop}`) ?? { name: asksToStop }
+    const {
+      name,
+      node,
+      submitter = view.node,
+      typedOn = submitter,
+    } = findTaskByKey(view, `task ${asksToStop}`) ?? { name: asksToStop }
     const where = node === undefined ? '' : ` on ${node}`
-    return [['bold', `Stop "${name}"${where}? y stops it, any other key does not`]]
+    const whose = typedOn === view.node ? '' : `, typed on ${typedOn}`
+    return [['bold', `Stop "${name}"${where}${whose}? y stops it, any other key does not`]]
   }
   if (isTyping)
     return [

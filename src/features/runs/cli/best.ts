@@ -119,7 +119,7 @@ async function listMembers(
   cli: Cli,
   typed: string,
 ): Promise<{ members: readonly TaskView[]; missing: readonly string[]; unfinished: number }> {
-  const task = await cli.client.task(await cli.task(typed))
+  const task = await cli.client.task(await cli.task(typed, 'own'))
   if (task.array === undefined)
     return { members: [task], missing: [], unfinished: Number(task.endedUnixMs === undefined) }
   const { tasks, members, unasked } = await readSweep(

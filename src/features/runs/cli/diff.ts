@@ -16,8 +16,8 @@ export function addDiff(cli: Cli, program: Command): void {
     run: async (_, typed) => {
       await checkNodeSupportsOptions(cli, { diff: true }, '0.5')
       const [one, other] = await Promise.all([
-        cli.task(typed[0] ?? ''),
-        typed[1] === undefined ? undefined : cli.task(typed[1]),
+        cli.task(typed[0] ?? '', 'own'),
+        typed[1] === undefined ? undefined : cli.task(typed[1], 'own'),
       ])
       const difference = await cli.clientOf(RUN_CALLS).compareRuns({ one, other })
       const show = (line: string): string => {

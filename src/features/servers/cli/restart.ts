@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { CodedError, formatFirstFew, fromWarnings, LIMITS, type TaskId } from '../../../base/index.ts'
+import { CodedError, formatFirstFew, fromWarnings, LIMITS } from '../../../base/index.ts'
 import {
   addCommand,
   addTaskFlags,
@@ -33,7 +33,7 @@ export function addRestart(cli: Cli, program: Command): void {
       'For a task with `--restart always`. It stops once the new code is stored, and starts as a new task, whose id is printed. Its data, volumes included, stays on its machine. Options, and a new command after --, change it as with `retry`. The exit code is 1 if the server ends at once.',
     examples: ['populi restart web', 'populi restart web -- python3 app.py --debug'],
     run: async (options, [name = '', ...argv]) => {
-      const old = await cli.client.task(await findServer(cli, name))
+      const old = await cli.client.task(await cli.task(name, 'restart'))
       const { taskId } = old
       if (!old.restartsAlways) throw new CodedError('task.no_server', { taskId })
       if (!old.server && old.endedUnixMs === undefined) throw new CodedError('task.old_server', { taskId })
@@ -76,10 +76,6 @@ export function addRestart(cli: Cli, program: Command): void {
     'submit',
   )
 }
-
-/** Version 0.5 could give one name to several servers. It then means the one that runs, or else the newest. */
-const findServer = (cli: Cli, name: string): Promise<TaskId> =>
-  name === 'last' ? cli.task(name) : cli.task(name, true).catch(() => cli.task(name))
 
 const isNotice = (line: string): boolean => line.startsWith('populi: ')
 

@@ -23,15 +23,17 @@ const LEAVE_TIMEOUT_MS = 5000
 export async function locateHost(cli: Cli, name: string) {
   const nodes = await cli.client.nodes()
   const machine = nodes.find(({ nodeId }) => nodeId === name.toLowerCase())
-  const place: Pick<RunRequest, 'on' | 'inside'> = machine
-    ? { on: machine.nodeId }
-    : await locateRunningTask(cli, name).catch((thrown: unknown) => {
-        const isUnknown = thrown instanceof CodedError && thrown.exitCode < 4
-        throw isUnknown ? new CodedError('ssh.no_host', { name }, { cause: thrown }) : thrown
-      })
+  const refuse = (thrown: unknown): never => {
+    const isUnknown = thrown instanceof CodedError && thrown.exitCode < 4
+    throw isUnknown ? new CodedError('ssh.no_host', { name }, { cause: thrown }) : thrown
+  }
+  const named = machine ? undefined : await cli.findTask(name, 'read').catch(refuse)
+  const place: Pick<RunRequest, 'on' | 'inside'> = named
+    ? await locateRunningTask(cli, named.taskId).catch(refuse)
+    : { on: machine?.nodeId }
   const account = nodes.find(({ nodeId }) => nodeId === place.on)?.account
   tryOrUndefined(() => saveAccount(cli.dataDir, name, account, machine !== undefined))
-  return { place, account }
+  return { place, account, named }
 }
 
 /** scp sends `HOST:~/file` as `file`, since it expects a session to start at home. So only its command line tells the two apart. */
@@ -44,7 +46,9 @@ function isScpWithHomePath({ io }: Cli): boolean {
 /** @returns the exit code. @throws CodedError */
 export async function serveConnection(cli: Cli, user: string, name: string): Promise<number> {
   const { client, io, dataDir } = cli
-  const { place } = await locateHost(cli, name)
+  const { place, named } = await locateHost(cli, name)
+  // Only this step is part of every connection, whichever program has started ssh.
+  if (named) await cli.announce(named)
   const [identity, host] = [
     await ensureKey(dataDir, 'identity'),
     await ensureKey(dataDir, name.toLowerCase() + HOST_SUFFIX),

@@ -52,12 +52,33 @@ export const taskPageSchema = z.object({
 })
 export type TaskPage = z.infer<typeof taskPageSchema>
 
+/**
+ * What a command does with a task, which decides what a name means (ADR 0136).
+ * - `read`: the newest, unless the newest that was typed here is unfinished.
+ * - `own`: it repeats, ranks, overwrites or builds on the task. If any was typed here, the name means the newest of those.
+ * - `restart`: as `own`, but an unfinished task comes first.
+ * - `end`: as `restart`, and several candidates are refused.
+ */
+const TASK_USES = ['read', 'own', 'restart', 'end'] as const
+export type TaskUse = (typeof TASK_USES)[number]
+
 export const taskLookupRequestSchema = z.lazy(() =>
   z.object({
     /** The user's input: an id, an id prefix, a name, or `last`. */
     typed: searchText.min(1),
-    /** True if the caller is about to cancel or delete something. A name that matches several unfinished tasks is then rejected. */
+    /** Stands for the use `end`, or else `read`. Versions before 0.7 know only this. */
     ends: z.boolean(),
+    use: optional(z.enum(TASK_USES)),
   }),
 )
 export type TaskLookupRequest = z.infer<typeof taskLookupRequestSchema>
+
+export const foundTaskSchema = z.object({
+  unasked: list(unaskedSchema),
+  task: taskSchema,
+  /** A task of the same name that was passed over. One of the two was typed on this machine. */
+  other: optional(taskSchema),
+  /** The machine that answers. Absent before version 0.7. */
+  self: optional(nodeIdField),
+})
+export type FoundTask = z.infer<typeof foundTaskSchema>
