@@ -39,9 +39,9 @@ export const NIGHTLY_FILES = [
   // Real nodes for operations whose rules `npm test` checks in virtual time or with fakes.
   'test/e2e/{away,background,backup,events,expel,fleet,mesh-file,problems,reactions}.test.ts',
   'test/e2e/{rejoin,reused-node-id,rollout,saving,takeover,top,votes,waking}.test.ts',
-  // Single features beside 0.1 and 0.2. Each release keeps its stored data and a mixed mesh in the default stages.
+  // Single features beside older releases. Each release keeps its stored data and a mixed mesh in the default stages.
   'test/upgrade/{amd-gpus,anywhere,arrays,bound-tasks,expel,files,fleet,guests}.test.ts',
-  'test/upgrade/{images-and-secrets,interrupt,mac,models,own-keys,python,ssh}.test.ts',
+  'test/upgrade/{images-and-secrets,interrupt,mac,models,node-packages,own-keys,python,ssh}.test.ts',
   // Further builds and systems.
   'test/e2e/package.test.ts',
   'test/packages/{all-platforms,awake,image,limits,newcomer,restarts}.test.ts',

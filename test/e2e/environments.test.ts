@@ -209,11 +209,12 @@ describe.runIf(canRunLaptopAndDesk())('a worker that has none of the packages', 
     await user.does(`echo 'setup = "${setup}"' >populi.project.toml`)
     expect(await out(`PYTHONPATH=../lib python -c '${pool}'; rm populi.project.toml`)).toBe('tiny 9')
 
-    const id = await out(`populi submit --on desk --keeper here --files -- sh -c "tiny; $WAIT"`)
-    await user.until(`populi logs ${id}`, 'tiny 7')
-    expect(await user.out(`populi ssh ${id} tiny; echo tiny | populi ssh ${id}; touch $GATE`)).toMatch(
-      /^tiny 7\n.*tiny 7$/s,
-    )
+    const id = await out('populi submit --on desk --keeper here --files -- sleep 8h')
+    await user.until(`populi task ${id} --json`, /"state": ?"running"/)
+    expect(await user.out(`populi exec ${id} -- tiny`)).toBe('tiny 7')
+    expect(
+      await user.out(`populi ssh ${id} tiny; echo tiny | populi ssh ${id}; populi cancel ${id} >&2`),
+    ).toMatch(/^tiny 7\n.*tiny 7$/s)
   })
 
   it('lists environments, and deletes those that no task uses', async () => {

@@ -1,8 +1,8 @@
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
-import { RELEASES } from '../../bootstrap/testbeds/released/releases.ts'
-import { NIGHTLY } from '../nightly.ts'
+import { RELEASES, SINCE_0_4 } from '../../bootstrap/testbeds/released/releases.ts'
+import { isShortRun, NIGHTLY } from '../nightly.ts'
 import { LegacyProgram } from './support/legacy-program.ts'
 import { PrintingTask } from './support/printing-task.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
@@ -10,7 +10,10 @@ import { ReleasedMachines, TODAY } from './support/released-machines.ts'
 const LINES = 20_000
 const checked = z.looseObject({ damage: z.array(z.string()) })
 
-describe.each(RELEASES)('a data folder of version $version', (release) => {
+/** Of the releases whose folders `stored-results` and `worker-copies` open too, the default stage has only the newest. */
+const TESTED = isShortRun() ? RELEASES.filter((one) => !SINCE_0_4.slice(0, -1).includes(one)) : RELEASES
+
+describe.each(TESTED)('a data folder of version $version', (release) => {
   let released: ReleasedMachines
 
   beforeAll(async () => {

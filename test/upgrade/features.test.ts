@@ -8,16 +8,15 @@ import { controlClient } from '../../bootstrap/testbeds/control-client.ts'
 import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
 import { SINCE_0_2 } from '../../bootstrap/testbeds/released/releases.ts'
 import { VERSION } from '../../src/node/index.ts'
-import { isShortRun } from '../nightly.ts'
 import { type Machine, PATIENT } from './support/machine.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
+import { selectOldestAndNewest } from './support/tested-releases.ts'
 
 const STEP_MS = 600_000
 
 const nodes = z.array(z.looseObject({ nodeId: z.string(), version: z.string().nullish() }))
 
-/** The default stage has the oldest and the newest release that has these features. */
-const TESTED = isShortRun() ? SINCE_0_2.toSpliced(1, SINCE_0_2.length - 2) : SINCE_0_2
+const TESTED = selectOldestAndNewest(SINCE_0_2)
 
 describe.each(TESTED)('a leader of version $version, and a node of today’s', (release) => {
   let released: ReleasedMachines

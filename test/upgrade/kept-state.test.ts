@@ -11,9 +11,9 @@ import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
 import { SINCE_0_2 } from '../../bootstrap/testbeds/released/releases.ts'
 import { untilLeader } from '../e2e/support/conditions.ts'
 import { Receiver } from '../features/reactions/support.ts'
-import { isShortRun } from '../nightly.ts'
 import { type Machine, PATIENT } from './support/machine.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
+import { selectOldestAndNewest } from './support/tested-releases.ts'
 
 const STEP_MS = 600_000
 
@@ -44,8 +44,7 @@ const rulesShape = z.looseObject({
   rules: z.array(z.looseObject({ name: z.string(), counts: z.record(z.string(), z.number()) })),
 })
 
-/** The default stage has the oldest and the newest writer of these formats. */
-const TESTED = isShortRun() ? SINCE_0_2.toSpliced(1, SINCE_0_2.length - 2) : SINCE_0_2
+const TESTED = selectOldestAndNewest(SINCE_0_2)
 
 describe.each(TESTED)('what version $version has stored, after SIGKILL and an upgrade', (release) => {
   const phone = new Receiver()

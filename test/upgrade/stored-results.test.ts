@@ -8,8 +8,11 @@ import { SINCE_0_4, SINCE_0_5 } from '../../bootstrap/testbeds/released/releases
 import { untilConnected, untilTask } from '../e2e/support/conditions.ts'
 import { type Machine, PATIENT } from './support/machine.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
+import { selectOldestAndNewest } from './support/tested-releases.ts'
 
-describe.each(SINCE_0_4)('2 real nodes of version $version, killed and upgraded', (release) => {
+const TESTED = selectOldestAndNewest(SINCE_0_4)
+
+describe.each(TESTED)('2 real nodes of version $version, killed and upgraded', (release) => {
   let released: ReleasedMachines
   let desk: Machine
   let laptop: Machine

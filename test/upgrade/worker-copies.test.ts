@@ -1,4 +1,4 @@
-/** What a worker has since version 0.5: copies in each of their states, and the data of servers. A submitter has receipts and past inputs. */
+/** What a worker has since version 0.5: copies in each of their states, with records since 0.6, and the data of servers. A submitter has receipts and past inputs. */
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
