@@ -131,6 +131,7 @@ export const SCENES: Record<string, (user: User) => Promise<void>> = {
   async restarted(user) {
     const { world } = user
     user.edit('state', 'submitted')
+    user.contested.add('state')
     let isRebooted = false
     const rewrite = (command: Command) => {
       command.make('out/model')
@@ -147,7 +148,6 @@ export const SCENES: Record<string, (user: User) => Promise<void>> = {
     await user.wait(task)
     const [state, isCompleted] = [user.readFolder().get('state'), world.commands.at(-1)?.state === 'exited']
     world.expect(state === 'completed' || !isCompleted, `the ${state} attempt has the name`)
-    for (const path of user.readFolder().keys()) if (path.startsWith('state.from-')) user.remove(path)
   },
 
   async checkpoint(user) {

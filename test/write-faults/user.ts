@@ -1,5 +1,5 @@
 /** The user at the laptop, who makes the calls of the command line and reads what it prints. */
-import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { globSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { includesTask, rangesOfTask, type TaskId, toCodedError } from '../../src/base/index.ts'
 import { exitCodeOfTask } from '../../src/cli/exit-code.ts'
@@ -18,6 +18,8 @@ export type Options = Partial<Omit<RunRequest, 'folder'>> & { folder?: Partial<R
 export class User {
   readonly world: World
   readonly tasks: TaskView[] = []
+  /** The paths that two commands write without seeing each other's version. */
+  readonly contested = new Set<string>()
 
   constructor(world: World) {
     this.world = world
@@ -29,10 +31,6 @@ export class User {
 
   edit(path: string, content: string) {
     writeFileSync(join(this.world.folder, path), content)
-  }
-
-  remove(path: string) {
-    rmSync(join(this.world.folder, path))
   }
 
   /** Path → content of the files in the folder, except for downloads under way. */
