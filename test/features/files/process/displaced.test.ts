@@ -22,6 +22,7 @@ import {
 } from '../../../../src/features/files/core/index.ts'
 import { DiskFileMover } from '../../../../src/features/files/process/placing/file-mover.ts'
 import { DisplacedFiles } from '../../../../src/features/files/process/store/displaced-files.ts'
+import { ResultLog } from '../../../../src/features/files/process/store/result-log.ts'
 import { fileEntry, walk } from '../../../../src/features/files/process/walk.ts'
 import { Household } from './household.ts'
 import { write } from './support.ts'
@@ -149,7 +150,7 @@ test.each([false, true])(
   },
 )
 
-test.each(['in order', 'the other way round'])(
+test.each(['in order', 'the other way round', 'the other way round, at the second try'])(
   'of two commands the last has the name, downloaded %s',
   async (order) => {
     const mesh = new Household()
@@ -159,16 +160,25 @@ test.each(['in order', 'the other way round'])(
     ]
     for (const begun of both) {
       const later = Date.now() + 1
-      do writeFileSync(join(begun.folder, 'model'), begun.worker)
+      do writeFileSync(join(begun.folder, 'model'), begun.worker.slice(0, 3))
       while (statSync(join(begun.folder, 'model')).ctimeMs < later)
       await mesh.end(begun)
     }
-    for (const begun of order === 'in order' ? both : both.toReversed()) await mesh.fetch(begun)
+    for (const begun of order === 'in order' ? both : both.toReversed()) {
+      if (order.endsWith('try') && begun.worker === 'attic') {
+        const add = vi.spyOn(ResultLog.prototype, 'add').mockImplementationOnce(() => {
+          throw new Error('the disk is full')
+        })
+        await expect(mesh.fetch(begun).finally(() => add.mockRestore())).rejects.toThrow()
+      }
+      await mesh.fetch(begun)
+    }
     expect(textsOf(mesh.folder)).toEqual({ model: 'nas' })
+    expect(textsOf((await mesh.begin('attic', await mesh.submit())).folder)).toEqual({ model: 'nas' })
 
     await restore(mesh, order === 'in order' ? 2 : 1)
 
-    expect(textsOf(mesh.folder)).toEqual({ model: 'nas', 'model.from-attic-1': 'attic' })
+    expect(textsOf(mesh.folder)).toEqual({ model: 'nas', 'model.from-attic-1': 'att' })
   },
 )
 

@@ -211,6 +211,12 @@ export class HomeFacts {
     return placed && `${placed.node || 'task'}-${placed.task}`
   }
 
+  /** Whether the local file is the unedited result of a concurrent command. */
+  isOfOtherCommand(path: string): boolean {
+    const writer = this.writerOf(path, this.stat(path))
+    return writer === 'other' || writer === 'later'
+  }
+
   mayEnter(path: string): boolean {
     return this.guard.enters(path)
   }

@@ -87,9 +87,10 @@ export class ResultMover {
     const finished = this.finishInterrupted(change, staged)
     if (statIfExists(staged) !== undefined) return this.settle(change, staged)
     if (finished !== undefined) return finished
-    // An earlier, interrupted run has already moved the file.
+    // An earlier, interrupted run has already moved the file: beside its name, to it, or out of the tree if another command still has it.
     const beside = this.besideName(path, 1)
-    if (this.facts.stat(beside) === undefined) return { action: 'take', notices: [], as: path }
+    if (this.facts.stat(beside) === undefined)
+      return { action: this.facts.isOfOtherCommand(path) ? 'save' : 'take', notices: [], as: path }
     return { ...this.facts.judge(change, this.facts.at(beside)), action: 'beside', as: beside }
   }
 
