@@ -4,7 +4,9 @@ import { CodedError, invalidInput, isAbridged, LIMITS, type TaskId } from '../..
 import {
   addCommand,
   type Cli,
+  canPromptUser,
   checkNodeSupportsOptions,
+  confirmWithUser,
   exitCodeOfDamage,
   parseAttemptOption,
   reportError,
@@ -22,7 +24,7 @@ import {
 } from '../../../cli/render/index.ts'
 import type { TaskDetailView, TaskView } from '../../../node/control/index.ts'
 import { FILES_CALLS } from '../spec.ts'
-import { formatKeptFiles, formatKeptResults } from './render-kept-files.ts'
+import { formatKeptFiles, formatKeptResults, formatPlannedDeletion } from './render-kept-files.ts'
 
 const POLL_EVERY_MS = 250
 /** The same exit code as `net.peer_unreachable`. */
@@ -83,14 +85,19 @@ export function addFiles(cli: Cli, program: Command): void {
     )
     .option(
       '--delete',
-      'delete the files of the task on the other machine, and the volumes of a server; without a task, all copies of folders that no command uses',
+      'delete the files of the task on the other machine, and the volumes of a server; without a task, all copies of folders, data sets and environments that no command uses, which a terminal lists first',
     )
 }
 
 async function showKept(cli: Cli, { on, attempt, delete: deletes = false }: FilesOptions): Promise<void> {
   if (attempt !== undefined)
     throw invalidInput('--attempt', 'no task', 'the id of a task: `populi files 4711 --attempt 1`')
-  const kept = await cli.clientOf(FILES_CALLS).kept({ on, deletes })
+  const client = cli.clientOf(FILES_CALLS)
+  if (deletes && canPromptUser(cli)) {
+    const plan = formatPlannedDeletion(await client.kept({ on, deletes: false }), cli.display)
+    if (plan !== undefined && !(await confirmWithUser(cli, plan, 'Delete them?', '--delete'))) return
+  }
+  const kept = await client.kept({ on, deletes })
   await cli.answer(kept, (view) => formatKeptFiles(view, cli.io.now(), cli.display))
 }
 

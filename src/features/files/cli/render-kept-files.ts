@@ -21,6 +21,38 @@ const COLUMNS: readonly Column<Row>[] = [
   { title: 'KEPT', cell: ({ kept }) => kept },
 ]
 
+const toRow = ({
+  name,
+  of,
+  files,
+  bytes,
+  unusedMs,
+  isTaken,
+  isOfServer,
+  isCache,
+}: StoredFilesView['copies'][number]): Row => ({
+  what: isCache ? name : `folder ${name}${of === undefined ? '' : ` of ${of}`}`,
+  files,
+  bytes,
+  ageMs: unusedMs,
+  kept: isOfServer ? 'data of a server' : isTaken ? 'in use' : 'until space is needed',
+})
+
+/** What `--delete` without a task would delete. @returns `undefined` if that is nothing. */
+export function formatPlannedDeletion(
+  { node, copies, stored }: StoredFilesView,
+  display: Parameters<typeof renderTable>[2],
+): string | undefined {
+  const rows = copies.filter(({ isTaken }) => !isTaken).map(toRow)
+  if (rows.length === 0 && stored === undefined) return undefined
+  const columns = COLUMNS.filter(({ title }) => title !== 'KEPT')
+  const table = rows.length === 0 ? '' : renderTable(columns, rows, display)
+  const store = stored
+    ? `the snapshots and earlier results in its store that no task needs, up to ${formatSize(stored.bytes)}\n`
+    : ''
+  return `${printable(node)} will delete:\n${table}${store}`
+}
+
 /** @param now this machine's Unix time in ms, used to compute the expiry dates. */
 export function formatKeptFiles(
   { node, copies, results, roomBytes, deleted, stored, displaced }: StoredFilesView,
@@ -28,13 +60,7 @@ export function formatKeptFiles(
   display: Parameters<typeof renderTable>[2],
 ): string {
   const rows: readonly Row[] = [
-    ...copies.map(({ name, of, files, bytes, unusedMs, isTaken, isOfServer, isCache }) => ({
-      what: isCache ? name : `folder ${name}${of === undefined ? '' : ` of ${of}`}`,
-      files,
-      bytes,
-      ageMs: unusedMs,
-      kept: isOfServer ? 'data of a server' : isTaken ? 'in use' : 'until space is needed',
-    })),
+    ...copies.map(toRow),
     ...results.map(({ taskId, files, bytes, ageMs, leftMs, isUncollected }) => ({
       what: `results of task ${taskId}${isUncollected ? ', not collected yet' : ''}`,
       files,

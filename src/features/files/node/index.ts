@@ -35,7 +35,7 @@ import {
 import { findTaskIdByName } from '../../anywhere/spec.ts'
 import { areOverlapping, taskIdFromResultsId } from '../core/index.ts'
 import { FilesClient } from '../process/files-client.ts'
-import type { ServedTreeAccess, TransferSource } from '../process/index.ts'
+import { type ServedTreeAccess, type TransferSource, warnAboutExpiringFiles } from '../process/index.ts'
 import { FILES_CALLS, type ResultsRequest } from '../spec.ts'
 import { CheckpointFetcher } from './checkpoint-fetcher.ts'
 import { CopyCoordinator } from './copy-coordinator.ts'
@@ -238,11 +238,13 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
         isLostLink: isTransientTransferError,
       },
     },
-    cautions: () =>
-      unfetchedCautions(
+    cautions: () => [
+      ...unfetchedCautions(
         [...submitter.records().map(buildTaskView), ...(host.hooks.one('handedTasks')?.() ?? [])],
         host.clock.wall(),
       ),
+      ...warnAboutExpiringFiles(join(dataDir, 'files', 'displaced'), host.clockHistory.spans()),
+    ],
     recordFields: () => ({ files_room_bytes: kept.roomBytes }),
     onWorkStop: () => {
       lastCheckpoints.isNodeStopping = true

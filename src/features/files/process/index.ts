@@ -23,4 +23,5 @@ export {
   servedTreeAccessSchema,
   type TransferSource,
 } from './operations.ts'
+export { warnAboutExpiringFiles } from './store/displaced-files.ts'
 export { type GitState, helloForNewTree } from './transfer/wire.ts'

@@ -80,3 +80,20 @@ it.each([[['--get', '--delete']], [['81', '--on', 'attic', '--get']], [['81', '-
     expect((await cli(['files', ...args])).code).toBe(2)
   },
 )
+
+it.each([
+  ['y\n', 0, [false, true]],
+  ['\n', 1, [false]],
+])('on a terminal, --delete lists what it deletes and asks: %j', async (answer, exitCode, deletes) => {
+  const control = new FakeControl()
+  const terminal = { control, isStdinTerminal: true, columns: 100, stdin: [answer] }
+  const { code, err } = await cli(['files', '--on', 'attic', '--delete'], terminal)
+  expect(err).toMatch(/will delete:\n.*WHAT.*\nfolder thesis of desk .*\nDelete them\?/)
+  expect([code, control.keptRequests.map((one) => one.deletes)]).toEqual([exitCode, deletes])
+})
+
+it('in a script, --delete asks nothing', async () => {
+  const control = new FakeControl()
+  const { code, err } = await cli(['files', '--on', 'attic', '--delete'], { control })
+  expect([code, err, control.keptRequests]).toEqual([0, '', [{ on: 'attic', deletes: true }]])
+})

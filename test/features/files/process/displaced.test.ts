@@ -21,7 +21,10 @@ import {
   SQLITE_HEADER,
 } from '../../../../src/features/files/core/index.ts'
 import { DiskFileMover } from '../../../../src/features/files/process/placing/file-mover.ts'
-import { DisplacedFiles } from '../../../../src/features/files/process/store/displaced-files.ts'
+import {
+  DisplacedFiles,
+  warnAboutExpiringFiles,
+} from '../../../../src/features/files/process/store/displaced-files.ts'
 import { ResultLog } from '../../../../src/features/files/process/store/result-log.ts'
 import { fileEntry, walk } from '../../../../src/features/files/process/walk.ts'
 import { Household } from './household.ts'
@@ -234,7 +237,7 @@ test('an edit that a later command has gone on from is not displaced by an earli
   expect(textsOf(mesh.folder)).toEqual({ code: 'EDITED', 'code.from-attic-1': 'OLD' })
 })
 
-test('displaced files expire after 30 days of the node, except a database', async () => {
+test('displaced files expire after 30 days of the node and a week of warnings, except a database', async () => {
   const mesh = new Household()
   write(mesh.folder, { '.gitignore': 'a\ndb\n', a: 'trial', db: `${SQLITE_HEADER}mine` })
   await mesh.run('attic', (copy) => write(copy, { a: 'new', db: `${SQLITE_HEADER}new` }))
@@ -250,8 +253,16 @@ test('displaced files expire after 30 days of the node, except a database', asyn
     })
     return Object.keys(textsOf(saved))
   }
+  const warnAfter = (ms: number) =>
+    warnAboutExpiringFiles(saved, [{ fromUnixMs: Date.now() - 1000, toUnixMs: Date.now() + ms }])
+  const warnsMs = LIMITS.displacedKeptMs - LIMITS.resultsExpiryWarningMs
+  expect(warnAfter(warnsMs - 60_000)).toEqual([])
+  expect(warnAfter(warnsMs + 60_000)).toEqual([
+    expect.stringContaining(': 1/a; `populi files 1 --restore --to '),
+  ])
   expect(await listAfter(LIMITS.displacedKeptMs - 60_000)).toEqual(['1/a', '1/db'])
   expect(await listAfter(LIMITS.displacedKeptMs + 60_000)).toEqual(['1/db'])
+  expect(warnAfter(LIMITS.displacedKeptMs)).toEqual([])
 })
 
 /** Gives every file another inode, and a time that is an hour later. */

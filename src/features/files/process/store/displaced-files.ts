@@ -4,8 +4,16 @@
  */
 
 import { lstatSync, renameSync, rmSync, unlinkSync, utimesSync } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
-import { type ClockSpan, includesTask, LIMITS, measureAge, type TaskRanges } from '../../../../base/index.ts'
+import { basename, dirname, join, relative } from 'node:path'
+import {
+  type ClockSpan,
+  formatFirstFew,
+  includesTask,
+  LIMITS,
+  measureAge,
+  type TaskRanges,
+  tryOrUndefined,
+} from '../../../../base/index.ts'
 import { makeFolderSync, syncPathSync } from '../../../../os/index.ts'
 import { conflictName, findDatabaseOfJournal, freeBytesForDownload } from '../../core/index.ts'
 import type { WriteBarrier } from '../barrier.ts'
@@ -50,15 +58,9 @@ export class DisplacedFiles {
       .map((name) => join(this.root, name))
   }
 
-  /** A database may have the work of years, which a command that was not given it has begun anew. So it stays. */
   expire(clockSpans: readonly ClockSpan[]): void {
-    for (const folder of listFolderIfExists(this.root).map((name) => join(this.root, name))) {
-      if (measureAge(clockSpans, Math.floor(lstatSync(folder).mtimeMs)) <= LIMITS.displacedKeptMs) continue
-      const paths = walk(folder).flatMap(({ kind, path }) => (kind === 'folder' ? [] : `${folder}/${path}`))
-      const expired = paths.filter((path) => !isDatabase(findDatabaseOfJournal(path) ?? path))
-      for (const path of expired.length === paths.length ? [folder] : expired)
-        rmSync(path, { recursive: true })
-    }
+    for (const { folder, expired, isAll } of listExpiring(this.root, clockSpans, 0))
+      for (const path of isAll ? [folder] : expired) rmSync(path, { recursive: true })
   }
 
   private chooseLocation(wanted: string, from: string): string {
@@ -89,4 +91,37 @@ export class DisplacedFiles {
     unlinkSync(from)
     return true
   }
+}
+
+/** A database may have the work of years, which a command that was not given it has begun anew. So it stays. */
+function listExpiring(
+  root: string,
+  clockSpans: readonly ClockSpan[],
+  withinMs: number,
+): { folder: string; expired: string[]; isAll: boolean }[] {
+  return listFolderIfExists(root).flatMap((name) => {
+    const folder = join(root, name)
+    if (measureAge(clockSpans, Math.floor(lstatSync(folder).mtimeMs)) + withinMs <= LIMITS.displacedKeptMs)
+      return []
+    const paths = walk(folder).flatMap(({ kind, path }) => (kind === 'folder' ? [] : `${folder}/${path}`))
+    const expired = paths.filter((path) => !isDatabase(findDatabaseOfJournal(path) ?? path))
+    return { folder, expired, isAll: expired.length === paths.length }
+  })
+}
+
+/** The warning of `populi doctor`. @param root the folder `files/displaced`. */
+export function warnAboutExpiringFiles(root: string, clockSpans: readonly ClockSpan[]): string[] {
+  // The cleanup may delete a folder meanwhile.
+  const all = tryOrUndefined(() => listExpiring(root, clockSpans, LIMITS.resultsExpiryWarningMs)) ?? []
+  const paths = all.flatMap(({ expired }) => expired).map((path) => relative(root, path))
+  if (paths.length === 0) return []
+  const task = all
+    .map(({ folder, expired }) => (expired.length > 0 ? basename(folder) : ''))
+    .find((name) => /^\d+$/.test(name))
+  const advice = task
+    ? `; \`populi files ${task} --restore --to displaced-${task}\` copies those of one task`
+    : ''
+  return [
+    `files that results have displaced are deleted from ${root} within a week: ${formatFirstFew(paths)}${advice}`,
+  ]
 }
