@@ -167,7 +167,7 @@ export function addCommand<Options>(
   const description = text.description === undefined ? text.summary : `${text.summary}\n\n${text.description}`
   const examples = text.examples.map((line) => `  $ ${line}\n`).join('')
   const command: Command = program
-    .command(usage)
+    .command(usage, { hidden: text.isHidden === true })
     .summary(text.summary)
     .description(description)
     .option('--json', 'print JSON instead of text')

@@ -1,6 +1,6 @@
 /** After an update, the CLI is newer than the running node until the node restarts. An older node ignores request fields that it does not know. */
 
-import { CodedError } from '../base/index.ts'
+import { CodedError, isErrorWithCode, type TaskId } from '../base/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
 import { findUsedOptions, optionName, type TaskOption } from '../node/task-options/index.ts'
 import type { Cli } from './command.ts'
@@ -17,10 +17,20 @@ export async function isOlderNode(cli: Cli, than: NonNullable<TaskOption['since'
   statuses.set(cli, status)
   // Only version 0.1 reports no role.
   const { role, version } = await status
-  return (
-    role === undefined ||
-    ['0.2', '0.3', '0.4', '0.5', '0.6'].some((old) => old < than && version.startsWith(`${old}.`))
-  )
+  return role === undefined || isOlderVersion(version, than)
+}
+
+const isOlderVersion = (version: string, than: NonNullable<TaskOption['since']>): boolean =>
+  ['0.1', '0.2', '0.3', '0.4', '0.5', '0.6'].some((old) => old < than && version.startsWith(`${old}.`))
+
+/** Throws the error of a retry. A submitter or keeper before version 0.6 says of a task that waits only that it has not ended. */
+export async function throwRetryError(cli: Cli, taskId: TaskId, thrown: unknown): Promise<never> {
+  if (!isErrorWithCode(thrown, 'task.no_retry')) throw thrown
+  const [task, nodes] = await Promise.all([cli.client.task(taskId), cli.client.nodes()]).catch(() => [])
+  const node = nodes?.find(({ nodeId, self }) => (task?.submitter ? nodeId === task.submitter : self))
+  if (task?.state !== 'queued' || !node?.version || !isOlderVersion(node.version, '0.6')) throw thrown
+  const why = `it has not ended, and ${node.nodeId} needs an update from version ${node.version} to replace a task that waits`
+  throw new CodedError('task.no_retry', { taskId, why })
 }
 
 /** Throws if the running node is too old for a given option. @param since the version that added the options. @throws CodedError `control.older_node` */

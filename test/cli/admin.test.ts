@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { LIMITS, taskId, unixMs } from '../../src/base/index.ts'
 import type { NodeView } from '../../src/node/control/index.ts'
 import { ATTIC, DESK, DONE, FakeControl, NO_ORDERS, NODES, NOW } from '../node/control/fake-control.ts'
@@ -47,6 +47,27 @@ test('quarantine, maintenance and retire ask the node, and say what holds now', 
   ])
 })
 
+test('the orders can be typed as for the legacy server', async () => {
+  const control = new FakeControl()
+  const revoke = vi.spyOn(control, 'revoke')
+  for (const line of [
+    'maintenance --node attic --state on --for-minutes 90',
+    `maintenance attic --until-unix-ms ${NOW + 1000}`,
+    'quarantine --node attic --state off',
+    'exec-lease-revoke --lease-id 17',
+    'exec-lease-revoke 18',
+  ])
+    expect(await cli(['admin', ...line.split(' ')], { control })).toMatchObject({ code: 0 })
+  expect(control.ordered).toStrictEqual([
+    { ...ASKED, field: 'maintenance', until: { inMs: 5_400_000 } },
+    { ...ASKED, field: 'maintenance', until: { atUnixMs: NOW + 1000 } },
+    { ...ASKED, field: 'quarantine', on: false },
+  ])
+  expect(revoke.mock.calls).toEqual([17, 18].map((leaseId) => [{ leaseId, force: false }]))
+  for (const words of [['admin'], ['admin', 'maintenance']])
+    expect((await cli([...words, '--help'])).out).not.toMatch(/exec-lease|-minutes|-ms|--state|--node/)
+})
+
 test('a quarantine names the shells, tasks and array members that it ends', async () => {
   const control = new FakeControl()
   const running = { ...DONE, state: 'running', node: ATTIC, endedUnixMs: undefined } as const
@@ -83,6 +104,10 @@ test.each([
   [['maintenance', 'attic', '--off', '--for', '1h'], 'invalid --off "with --until, --for or --deadline"'],
   [['quarantine', 'attic', '--reason', ''], 'invalid --reason ""'],
   [['quarantine', 'attic', '--reason', 'x'.repeat(LIMITS.orderReasonCharsMax + 1)], 'invalid --reason "xxx'],
+  [['maintenance', 'attic', '--for-minutes', '5', '--until-unix-ms', `${NOW + 1}`], 'cannot be used with'],
+  [['maintenance', 'attic', '--until-unix-ms', `${NOW / 1000}`], 'invalid --until-unix-ms'],
+  [['maintenance', 'attic', '--state', 'off', '--for-minutes', '5'], 'invalid --off'],
+  [['quarantine', 'attic', '--node', 'desk'], 'invalid --node'],
   [['quarantine'], "missing required argument 'node'"],
   [['retire', 'attic'], 'invalid order to retire "attic"'],
 ])('admin %j: wrong use is told before anything is asked', async (argv, message) => {

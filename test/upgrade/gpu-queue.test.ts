@@ -72,7 +72,18 @@ describe.skipIf(compiler === undefined).each(TESTED)('3 real nodes, two of versi
 
   it('an older worker gets no task that names a model', async () => {
     await expect(desk.cli(['run', '--on', 'attic', '--gpu-model', '4090', '--', 'true'])).rejects.toThrow(
-      'does not know the option',
+      'does not know the option gpu-model, so it needs an update',
     )
+  })
+
+  it('an older keeper cannot replace a task that waits, and the refusal says so', async () => {
+    const first = await desk.submit(['--keeper', 'laptop', '--on', 'attic'], 'sleep 600')
+    const second = await desk.submit(['--keeper', 'laptop', '--after', first], 'true')
+    expect(await desk.call(['retry', second])).toMatchObject({
+      code: 4,
+      err: expect.stringContaining('laptop needs an update'),
+    })
+    expect((await desk.call(['retry', first])).code).toBe(4)
+    await desk.cli(['cancel', first])
   })
 })

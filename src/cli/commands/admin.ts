@@ -1,22 +1,35 @@
 import { type Command, Option } from 'commander'
-import { invalidInput, LIMITS } from '../../base/index.ts'
+import { invalidInput, LIMITS, MINUTE_MS } from '../../base/index.ts'
+import { onOffKind } from '../../base/values/index.ts'
 import type { OrderRequest, OrderView } from '../../node/control/index.ts'
 import { addCommand, addParentCommand, type Cli } from '../command.ts'
-import { durationOptionParser, futureTimeOptionParser, parseReasonOption } from '../options.ts'
+import {
+  createOptionParser,
+  durationOptionParser,
+  futureTimeOptionParser,
+  integerOptionParser,
+  parseReasonOption,
+} from '../options.ts'
 import { formatAdminOrder } from '../render/order.ts'
 import { type Column, renderTable } from '../render/table.ts'
 import { joinWithAnd, printable } from '../render/text.ts'
 import { ago, moment } from '../render/time.ts'
+import { revokeLease } from './revoke.ts'
 
 interface OrderOptions {
   readonly off?: boolean
   readonly reason?: string
+  /** The options of the legacy server's program. */
+  readonly node?: string
+  readonly state?: boolean
 }
 
 interface MaintenanceOptions extends OrderOptions {
   readonly until?: number
   readonly for?: number
   readonly deadline?: number
+  readonly untilUnixMs?: number
+  readonly forMinutes?: number
 }
 
 export function addAdminCommand(cli: Cli, program: Command): void {
@@ -26,6 +39,7 @@ export function addAdminCommand(cli: Cli, program: Command): void {
   addFreeze(cli, admin)
   addRetire(cli, admin)
   addOrders(cli, admin)
+  addLegacyRevoke(cli, admin)
 }
 
 const REACH =
@@ -41,7 +55,7 @@ function addQuarantine(cli: Cli, admin: Command): void {
     ],
     run: async (options, [node = '']) => sendOrder(cli, { ...orderOf(node, options), field: 'quarantine' }),
   })
-  orderOptions(command)
+  legacyOrderOptions(orderOptions(command))
 }
 
 function addMaintenance(cli: Cli, admin: Command): void {
@@ -54,19 +68,33 @@ function addMaintenance(cli: Cli, admin: Command): void {
       'populi admin maintenance attic --off',
     ],
     run: async (options, [node = '']) => {
-      const { until, for: inMs, deadline } = options
-      if (options.off === true && [until, inMs, deadline].some((value) => value !== undefined))
+      const { until = options.untilUnixMs, deadline, forMinutes } = options
+      const inMs = forMinutes === undefined ? options.for : forMinutes * MINUTE_MS
+      const order = orderOf(node, options)
+      if (!order.on && [until, inMs, deadline].some((value) => value !== undefined))
         throw invalidInput(
           '--off',
           'with --until, --for or --deadline',
           '--off alone, because it lifts the order at once',
         )
       const end = until !== undefined ? { atUnixMs: until } : inMs !== undefined ? { inMs } : undefined
-      await sendOrder(cli, { ...orderOf(node, options), field: 'maintenance', until: end, drainMs: deadline })
+      await sendOrder(cli, { ...order, field: 'maintenance', until: end, drainMs: deadline })
     },
   })
   const span = LIMITS.orderSpanMsMax
-  orderOptions(command)
+  legacyOrderOptions(orderOptions(command))
+    .addOption(
+      new Option('--until-unix-ms <ms>')
+        .argParser((text) => integerOptionParser('--until-unix-ms', cli.io.now() + span, cli.io.now())(text))
+        .conflicts(['until', 'for', 'forMinutes'])
+        .hideHelp(),
+    )
+    .addOption(
+      new Option('--for-minutes <n>')
+        .argParser(integerOptionParser('--for-minutes', Math.floor(span / MINUTE_MS), 1))
+        .conflicts(['until', 'for'])
+        .hideHelp(),
+    )
     .addOption(
       new Option('--until <time>', 'end the maintenance at this time, such as 17:30 or 2026-11-22 08:00')
         .argParser(futureTimeOptionParser('--until', cli.io))
@@ -140,8 +168,30 @@ function orderOptions(command: Command): Command {
     .option('--reason <text>', 'for the people who will ask why', parseReasonOption)
 }
 
-function orderOf(node: string, { off, reason }: OrderOptions): Omit<OrderRequest, 'field'> {
-  return { node, on: off !== true, reason, until: undefined, drainMs: undefined }
+/** The legacy server's program takes `--node ID --state on|off`. */
+function legacyOrderOptions(command: Command): Command {
+  const state = new Option('--state <on|off>').argParser(createOptionParser('--state', onOffKind))
+  return command
+    .addOption(new Option('--node <node>').hideHelp())
+    .addOption(state.conflicts('off').hideHelp())
+    .on('option:node', () => command.registeredArguments[0]?.argOptional())
+}
+
+function addLegacyRevoke(cli: Cli, admin: Command): void {
+  addCommand<{ readonly leaseId?: string }>(cli, admin, 'exec-lease-revoke', {
+    isHidden: true,
+    summary: "the legacy server's name for `populi revoke`",
+    examples: ['populi revoke 4711'],
+    run: ({ leaseId }, [id = '']) => revokeLease(cli, leaseId ?? id, false),
+  })
+    .argument('[id]', 'id of the lease, from `populi leases`')
+    .option('--lease-id <id>', 'the same')
+}
+
+function orderOf(argument: string, options: OrderOptions): Omit<OrderRequest, 'field'> {
+  const { node = argument, off, state: on = off !== true, reason } = options
+  if (argument !== '' && node !== argument) throw invalidInput('--node', node, 'one node')
+  return { node, on, reason, until: undefined, drainMs: undefined }
 }
 
 async function sendOrder(cli: Cli, request: OrderRequest): Promise<void> {

@@ -4,7 +4,7 @@ import { type Notice, notice, present, type TaskId, toCodedError, tryOrUndefined
 import type { TaskView } from '../../node/control/index.ts'
 import { refuseConflictingOptions } from '../array-options.ts'
 import { addCommand, type Cli, findFeatureNeed, type SweepPart, VERBOSE_OPTION } from '../command.ts'
-import { checkNodeSupportsOptions } from '../older-node.ts'
+import { checkNodeSupportsOptions, throwRetryError } from '../older-node.ts'
 import { listFileNotices, listUploadNotices } from '../render/file-notices.ts'
 import { findWaitingResults, formatDownloadSummary } from '../render/files.ts'
 import { formatKeeperNote } from '../render/task.ts'
@@ -74,7 +74,8 @@ async function retry(
   const changes = members ? { ...NO_CHANGES, ...typed.changes, members } : typed.changes
   const again = await (changes
     ? cli.client.retryChanged(task, { ...request, changes })
-    : cli.client.retry(task, request))
+    : cli.client.retry(task, request)
+  ).catch((thrown: unknown) => throwRetryError(cli, task, thrown))
   await cli.answer(again, ({ taskId }) => `${taskId}\n`)
   const { sent, inside } = again.folder ?? {}
   // The new task exists already, so a failed lookup must not fail the command.

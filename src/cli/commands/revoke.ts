@@ -13,20 +13,22 @@ export function addRevokeCommand(cli: Cli, program: Command): void {
     description:
       'The holder is told to end its work, and the lease cannot be renewed. The task can be leased again as soon as the holder has stopped, or when the lease expires.',
     examples: ['populi revoke 4711'],
-    run: async ({ force = false }, [id = '']) => {
-      const leaseId = leaseIdOf(id)
-      await cli.client.revoke({ leaseId, force })
-      const how = force
-        ? ' and released at once, although its holder may still be working'
-        : '; its holder is ending the work'
-      await cli.answer({ leaseId, force }, () => `Lease ${leaseId} was revoked${how}.\n`)
-    },
+    run: ({ force = false }, [id = '']) => revokeLease(cli, id, force),
   })
     .argument('<id>', 'id of the lease, from `populi leases`')
     .option(
       '--force',
       'release the lease at once, although its holder may still be working; two nodes may then run the same task',
     )
+}
+
+export async function revokeLease(cli: Cli, id: string, force: boolean): Promise<void> {
+  const leaseId = leaseIdOf(id)
+  await cli.client.revoke({ leaseId, force })
+  const how = force
+    ? ' and released at once, although its holder may still be working'
+    : '; its holder is ending the work'
+  await cli.answer({ leaseId, force }, () => `Lease ${leaseId} was revoked${how}.\n`)
 }
 
 function leaseIdOf(text: string): LeaseId {

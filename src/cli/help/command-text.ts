@@ -61,6 +61,8 @@ export interface CommandMetadata {
    * command, or returns `undefined` if they do not fit.
    */
   readonly guessedAs?: Readonly<Record<string, (args: readonly string[]) => readonly string[] | undefined>>
+  /** The command works, but help and completion leave it out. */
+  readonly isHidden?: true
   /** Adds options lazily, only when this command is used, because loading them would slow down all other commands. */
   readonly loadOptions?: () => Promise<void>
   /** Set if the command chooses its own data directory, and so ignores `--data-dir`, `--profile` and their environment variables. */
