@@ -58,6 +58,10 @@ export const PROTOCOL_FEATURES = {
   trusted_workers: 'As a keeper, the node gives secrets to a worker only if it is named or trusted.',
   grids: 'As a keeper, the node gives the members of `--grid` their values.',
   environments: 'The node builds the Python environment of a task, and passes it on as a keeper.',
+  'option:url_variables':
+    'The node fills the variables of a task into the addresses of its indexes and packages.',
+  private_inputs:
+    'As a keeper, the node gives ignored files and private indexes to a worker only if it is named or trusted.',
 } as const satisfies Record<string, string>
 
 export type ProtocolFeature = keyof typeof PROTOCOL_FEATURES

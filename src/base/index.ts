@@ -70,7 +70,7 @@ export { findFirstDifference, isPlainData, requireEncodableData } from './plain-
 export { BUBBLEWRAP_HINTS, bundleNameOf, PROJECT_TOOLS } from './project-tools.ts'
 export {
   ENVIRONMENT_TOOLS,
-  isInstallerVariable,
+  isBuildVariable,
   LOGIN_SHELL_SCRIPT,
   type PythonEnvironment,
   pythonEnvironmentSchema,
@@ -142,3 +142,13 @@ export {
 export { TASK_STATES, UNFINISHED_TASK_STATES } from './task-states.ts'
 export { tryOrUndefined } from './try-or-undefined.ts'
 export { DAY_MS, KiB, MINUTE_MS, MiB, SECOND_MS } from './units.ts'
+export {
+  dropCredentials,
+  expandUrlVariables,
+  hasPrivateUrl,
+  isPrivateUrl,
+  listUrlVariables,
+  ORDINARY_WORD,
+  replaceUrlSecrets,
+  VARIABLE_LOGIN,
+} from './urls.ts'

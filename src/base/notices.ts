@@ -36,6 +36,8 @@ export const NOTICES = {
       'a script names {path}, which on {node} is not in your Python environment; `$VIRTUAL_ENV` or `$CONDA_PREFIX` names its folder there',
     'environment.unsent_variables':
       'the command lacks these variables of your conda environment: {names}; `--env {first}` passes one',
+    'environment.unread_indexes':
+      '{path} cannot be read for its package indexes, so a worker does not know them: {cause}',
     'environment.old_node':
       '{node} needs an update for your Python environment, so the command has the packages of its worker',
     'environment.no_gpu': 'on {node}, {packages} cannot use the GPU of this task: {cause}',

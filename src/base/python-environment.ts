@@ -1,6 +1,7 @@
 /** The Python environment of a task (ADR 0127). Requests and records carry it, and the feature `environments` gives it its meaning. */
 import { z } from 'zod'
 import { LIMITS } from './limits.ts'
+import { listUrlVariables } from './urls.ts'
 
 /** The JSON of control calls has `null` for a field without a value. */
 const optional = <Value extends z.ZodType>(schema: Value) =>
@@ -18,6 +19,7 @@ const indexSchema = z.object({
   kind: z.enum(['default', 'extra', 'links']),
   url: path,
   name: optional(z.string().regex(/^[\w.-]{1,100}$/)),
+  isPrivate: optional(z.boolean()),
 })
 
 export const pythonEnvironmentSchema = z.object({
@@ -42,12 +44,14 @@ export const pythonEnvironmentSchema = z.object({
   tools: optional(z.array(z.enum(ENVIRONMENT_TOOLS)).max(ENVIRONMENT_TOOLS.length)),
   /** The Python for uv, such as `3.13`. Without `isPinned`, the project does not name it. */
   python: optional(z.object({ version: z.string().regex(/^3\.\d{1,3}t?$/), isPinned: z.boolean() })),
-  /** In the user's order, and without credentials. */
+  /** In the user's order. They have no login, and the node replaces what may be a token with a variable. */
   indexes: optional(z.array(indexSchema).max(LIMITS.environmentIndexesMax)),
   /** The folders of `--find-links` on the machine where the task was typed. */
   linkFolders: optional(z.array(path).max(LIMITS.environmentIndexesMax)),
   /** Set by the node: the compiled modules of editable packages, as paths in the uploaded folder. */
   extensions: optional(z.array(path).max(LIMITS.uploadedPackageFilesMax)),
+  /** Set by the node: a few of its indexes and packages that only a trusted worker may get. */
+  privateParts: optional(z.array(path).max(LIMITS.namedPathsMax)),
   /** Set by the node, compressed: what is installed. */
   packages: optional(z.string()),
   /** Set by the node, compressed: the packages that came from no index. */
@@ -56,7 +60,8 @@ export const pythonEnvironmentSchema = z.object({
 export type PythonEnvironment = z.output<typeof pythonEnvironmentSchema>
 
 /** The variables of a task that its installers get too. */
-export const isInstallerVariable = (name: string): boolean =>
+export const isBuildVariable = (name: string, environment?: PythonEnvironment): boolean =>
+  environment?.indexes?.some(({ url }) => listUrlVariables(url).includes(name)) ||
   /^(UV_|PIP_|POETRY_HTTP_|GIT_|CONDA_|MAMBA_|CMAKE_|TORCH_CUDA_)|^(CUDA_HOME|MAX_JOBS|CC|CXX|(C|CXX|LD)FLAGS)$|_PROXY$/i.test(
     name,
   )

@@ -152,8 +152,8 @@ export const REASONS = {
     'name the node with `--on` to trust it with them',
   ),
   secrets_need_trust: reason(
-    'the node has the role worker, and the task has secrets or uploads a `.env` file',
-    'name the node with `--on`, or trust it with `populi guests trust NODE`',
+    'the node has the role worker, and the task has secrets, a private package index, a `.env` file or files that git ignores',
+    'name the node with `--on`, or trust it with `populi guests trust NODE`; `--with PATH` gives an ignored file to any worker',
   ),
   files_missing: reason(
     'the node runs an older version of populi, which cannot receive files with commands',

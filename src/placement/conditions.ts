@@ -3,7 +3,7 @@
  * act on it (which GPU, how much memory, who holds it).
  */
 
-import { formatSize, REASONS, type Reason, readGpuFilters } from '../base/index.ts'
+import { formatFirstFew, formatSize, REASONS, type Reason, readGpuFilters } from '../base/index.ts'
 import { describeCapacityShortages } from './capacity.ts'
 import {
   chooseGpusForTask,
@@ -72,6 +72,7 @@ function taskConditions(task: PlacementTask, candidate: Candidate): Partial<Reco
     function_not_registered: `a program on ${node} must register the function \`${task.function}\``,
     room_missing: `the task brings ${formatSize(task.filesBytes)} of files, but ${node} has room for ${formatSize(candidate.filesFreeBytes ?? 0)}`,
     mount_missing: `the task has \`--same-path\`, but ${node} cannot mount its folder: ${candidate.noMount}`,
+    secrets_need_trust: `${node} has the role worker, and gets ${formatFirstFew(task.privateInputs ?? [])} only with \`--on ${node}\`, or after \`populi guests trust ${node}\``,
     option_unmet: `${node}: ${task.rejected?.get(candidate.peer)}`,
     label_missing: `${node} needs the ${missing.length === 1 ? 'label' : 'labels'} ${missing.join(', ')}`,
     path_missing: `${node} needs ${unnamed.join(', ')} in \`[paths]\` of its populi.toml`,
@@ -115,7 +116,6 @@ const generalConditions = (node: string): Partial<Record<Reason, string>> => ({
   worker_not_connected: `${node} must be connected to this node`,
   worker_not_trusted: `${node} has the role worker, so the pool needs \`trust_workers=True\``,
   secrets_stay_home: `the task must be submitted with \`--on ${node}\`, because ${node} is rented`,
-  secrets_need_trust: `${node} gets secrets and .env files only with \`--on ${node}\`, or after \`populi guests trust ${node}\``,
   worker_is_submitter: `${node} must join again with the role worker or admin`,
   worker_runs_no_commands: `the task needs a Linux machine, but ${node} is a Mac`,
   worker_refuses_remote: `${node} must lend itself, with \`populi lend on\` there`,

@@ -51,8 +51,8 @@ export interface PlacementTask {
   /** The workers that are slow to prepare it, or have failed to. It gets one only if no other is free. */
   readonly lateOn?: readonly PeerId[]
   readonly hasSecrets?: boolean
-  /** Whether a machine with the role worker must be named or trusted. */
-  readonly needsTrust?: boolean
+  /** What a machine with the role worker gets only if it is named or trusted. */
+  readonly privateInputs?: readonly string[]
   /** `on` comes from `--everywhere`, so the user has not named that machine. */
   readonly isEverywhere?: boolean
   /** Replaces `Candidate.isTrusted` for a task that another machine has handed over. */

@@ -71,8 +71,9 @@ export { decodeReadableRecords } from './record-codec.ts'
 export { cancelLatencyMs, computeRunDurationMs, type RunStateChange } from './run-states.ts'
 export {
   hasSecrets,
+  listPrivateInputs,
   listSecretValues,
-  needsTrustedWorker,
+  type PrivateFiles,
   redactSecretSources,
   type SecretValues,
   secretsToMask,

@@ -2,9 +2,15 @@
  * The secret variables of a task (ADR 0086). Stored records hold only their names. The values are sent next to an offer's payload, and
  * the worker adds them to the command's environment in memory only.
  */
-import { CodedError, LAUNCHER_TOKEN_VARIABLE } from '../base/index.ts'
+import {
+  CodedError,
+  isBuildVariable,
+  isPrivateUrl,
+  LAUNCHER_TOKEN_VARIABLE,
+  ORDINARY_WORD,
+} from '../base/index.ts'
 import type { TaskOfferEnvelope } from './messages.ts'
-import { commandOf, type PlaceholderTerms, type Work } from './work.ts'
+import { type Command, commandOf, type PlaceholderTerms, type Work } from './work.ts'
 
 export type SecretValues = Readonly<Record<string, string>>
 
@@ -14,9 +20,29 @@ const secretNamesOf = (work: Work | undefined): readonly string[] =>
 export const hasSecrets = (work: Work | undefined): boolean =>
   work !== undefined && commandOf(work)?.secrets !== undefined
 
-/** Whether a worker must be named or trusted. The token of a launcher does not count, because it is made for the task's own machines. */
-export const needsTrustedWorker = (secrets: object = {}, hasEnvFile = false): boolean =>
-  hasEnvFile || Object.keys(secrets).some((name) => name !== LAUNCHER_TOKEN_VARIABLE)
+/** What a scan has found in a task's folder. Records of version 0.6 have only `hasEnvFile`. */
+export interface PrivateFiles {
+  readonly privatePaths?: readonly string[] | undefined
+  readonly hasEnvFile?: boolean | undefined
+}
+
+/**
+ * Names what a machine with the role worker gets only if it is named or trusted (ADR 0139). The token of a launcher does not count,
+ * because it is made for the task's own machines.
+ */
+export function listPrivateInputs(
+  { secrets = {}, env = {}, environment }: Partial<Pick<Command, 'secrets' | 'env' | 'environment'>> = {},
+  { privatePaths = [], hasEnvFile }: PrivateFiles = {},
+): readonly string[] {
+  const hasAddress = ([name, value]: [string, string]): boolean =>
+    isBuildVariable(name) && value.split(/\s+/).some(isPrivateUrl)
+  return [
+    ...(Object.keys(secrets).some((name) => name !== LAUNCHER_TOKEN_VARIABLE) ? ['secrets'] : []),
+    ...(hasEnvFile ? ['.env'] : privatePaths),
+    ...(environment?.privateParts ?? []),
+    ...Object.entries(env).flatMap((variable) => (hasAddress(variable) ? variable[0] : [])),
+  ]
+}
 
 const FROM_FILE = 'file'
 
@@ -73,8 +99,6 @@ const HARMLESS_WORD =
   /TOKENI[SZ]|(MAX|MIN|NUM|NEW|TOTAL)_TOKENS|AUTHOR(?!I[SZ])|PING|KEYWORD|KEYBOARD|KEYPOINT|PASSAGE/gi
 const namesCredential = (text: string): boolean => SECRET_NAME.test(text.replace(HARMLESS_WORD, '_'))
 
-/** Matches words that are unlikely to be credentials, such as `production`, `resnet50`, `MiniLM` and `8000`. */
-const ORDINARY_WORD = /^(\p{Lu}?\p{Ll}{0,14}|[A-Z]{1,10}|([A-Z][a-z]{3,10}){1,3}[A-Z]{0,3})\d{0,5}[A-Za-z]?$/u
 /** Ten digits hold a date or a 32-bit random seed. */
 const ORDINARY_NUMBER = /^[-+]?\d{0,10}(\.\d+)?(e[-+]?\d{1,3})?$/i
 /** Such as `20240101` or `20240101_120000` in the name of a folder. */

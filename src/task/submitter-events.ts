@@ -107,7 +107,7 @@ export type SubmitterEvent =
       readonly type: 'folder-updated'
       readonly change: Pick<
         NonNullable<TaskRecord['folder']>,
-        'git' | 'after' | 'checkpoint' | 'warnings' | 'home' | 'unfetched'
+        'git' | 'privatePaths' | 'after' | 'checkpoint' | 'warnings' | 'home' | 'unfetched'
       >
     }
   /** All ranks of the group have their leases, GPUs and files, and can reach each other. */

@@ -103,7 +103,10 @@ const folderSchema = z.object({
   /** Paths that are uploaded despite the ignore rules. Stored for later scans of the folder. */
   also: z.array(z.string()).readonly().optional(),
   keep: z.array(z.string()).readonly().optional(),
-  /** Whether a file such as `.env` is uploaded, which placement treats as a secret. */
+  /** The ignored paths that are uploaded because the command names them. */
+  named: z.array(z.string()).readonly().optional(),
+  /** A few of the uploaded paths that only a trusted worker may get. Version 0.6 has `hasEnvFile` instead. */
+  privatePaths: z.array(z.string()).readonly().optional(),
   hasEnvFile: z.boolean().optional(),
   /** Id ranges of the task's direct and indirect dependencies. Their result files are uploaded regardless of size. */
   after: z.array(rangeSchema).readonly().optional(),

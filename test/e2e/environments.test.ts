@@ -144,6 +144,40 @@ describe.runIf(canRunLaptopAndDesk())('a worker that has none of the packages', 
     )
   })
 
+  it.each([
+    [
+      'pip from a URL',
+      (url: string) => `${PIP} --force-reinstall --no-cache-dir ${url}/tiny-4-py3-none-any.whl`,
+    ],
+    ['pip from an index', () => `${PIP} --force-reinstall --no-cache-dir tiny==4`],
+  ])('builds a package again that was replaced and installed again by %s', async (_, install) => {
+    using index = await new PackageIndex().start()
+    const { out } = await openProject(index.url, 4)
+    for (const build of ['first', 'second']) {
+      index.pth = `import os; os.environ['BUILD'] = '${build}'`
+      expect(
+        await out(`${install(index.url)}; $RUN -- python3 -c 'import os; print(os.environ["BUILD"])'`),
+      ).toBe(build)
+    }
+  })
+
+  it.each([
+    ['with its hash, as pip records it', ''],
+    [
+      'without a hash, as uv records it',
+      `sed -i 's/"hashes"/"none"/' .venv/lib/*/site-packages/tiny-*/direct_url.json;`,
+    ],
+  ])('installs no wheel that was replaced after its installation at home, %s', async (_, edit) => {
+    using index = await new PackageIndex().start()
+    const { does, type } = await openProject(index.url, 4)
+    await does(`${PIP} --force-reinstall ${index.url}/tiny-5-py3-none-any.whl; ${edit}`)
+    index.pth = '# another build'
+    expect(await type(`$RUN -- ${SHOW}`)).toMatchObject({
+      code: 1,
+      err: expect.stringContaining('lacks tiny (the file at its URL is not the one that you have installed'),
+    })
+  })
+
   it('runs a command as before if the index is out of reach, and says what differs', async () => {
     const index = await new PackageIndex().start()
     const { type } = await openProject(index.url, 1)

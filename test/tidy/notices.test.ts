@@ -10,6 +10,7 @@ const TESTED_BY: Partial<Record<NoticeCode, readonly [file: string, expected: st
   'files.input_collision': ['features/files/process/results', 'files.input_collision'],
   'files.other_folder': ['e2e/experiments', 'it is the copy'],
   'files.not_uploaded': ['cli/travelling-files', 'not uploaded: data'],
+  'environment.unread_indexes': ['features/environments/home', 'environment.unread_indexes'],
   'files.named_inputs': ['features/files/process/named-inputs', 'files.named_inputs'],
   'files.not_in_snapshot': ['features/files/process/results', 'not in the snapshot'],
   'files.after_wins': ['features/files/process/store', 'not as they are in the folder'],

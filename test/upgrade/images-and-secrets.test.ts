@@ -2,7 +2,7 @@ import { mkdtemp, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
-import { RELEASES } from '../../bootstrap/testbeds/released/releases.ts'
+import { RELEASES, SINCE_0_6 } from '../../bootstrap/testbeds/released/releases.ts'
 import { PATIENT, untilConnected } from '../e2e/support/conditions.ts'
 import { typedIn } from '../e2e/support/mesh.ts'
 import { BareAgent } from '../features/mcp/clients.ts'
@@ -103,7 +103,7 @@ it.each(RELEASES.filter(({ version }) => version.startsWith('0.3.')))(
   STEP_MS,
 )
 
-it.each(RELEASES.filter(({ version }) => version.startsWith('0.5.')))(
+it.each(RELEASES.filter(({ version }) => /^0\.[56]\./.test(version)))(
   "3 real nodes: a keeper of version $version gets no secrets that it would pass to any worker, and today's goes by the laptop's trust",
   async (release) => {
     const released = await ReleasedMachines.of(release)
@@ -118,7 +118,10 @@ it.each(RELEASES.filter(({ version }) => version.startsWith('0.5.')))(
     await untilConnected([desk, laptop, box])
     await laptop.cli(['secret', 'set', 'A'], 'hf_0123456789')
     const project = await mkdtemp(join(released.folder, 'project-'))
-    await writeFile(join(project, '.env'), 'A=1\n')
+    // Version 0.6 knows that secrets and a .env file are private, but not that an ignored file is.
+    const knowsSecrets = SINCE_0_6.includes(release)
+    await writeFile(join(project, knowsSecrets ? 'uv.lock' : '.env'), 'A=1\n')
+    await writeFile(join(project, '.gitignore'), 'uv.lock\n')
     const submit = async (options: string) => {
       const line = `submit --keeper desk --label box ${options} -- true`
       const { out, err, code } = await typedIn(project, laptop, line.split(' '))
@@ -127,8 +130,8 @@ it.each(RELEASES.filter(({ version }) => version.startsWith('0.5.')))(
       return ended.out + ended.err
     }
 
-    for (const options of ['--secret A', '--files'])
-      expect(await submit(options)).toContain('needs an update')
+    expect(await submit('--files')).toContain('needs an update')
+    expect(await submit('--secret A')).toContain(knowsSecrets ? 'guests trust box' : 'needs an update')
     expect(await submit('--secret A --on box')).toContain('completed on box')
     await laptop.cli(['guests', 'trust', 'box'])
     expect(await submit('--secret A')).toContain('completed on box')

@@ -8,6 +8,8 @@ export const ENVIRONMENT_LIMITS = {
   environmentIndexesMax: 64,
   /** Requirements files that include each other, in which indexes are looked for. With more, the task is refused. */
   requirementFilesMax: 200,
+  /** A requirements file, a lock file or the settings of an installer. A larger one is named as unreadable, and goes only to trusted workers. */
+  dependencyFileBytesMax: 64 * MiB,
   /** The compressed files of the packages that came from no index. Every record of the task has them. A package that does not fit is named. */
   uploadedPackagesBytesMax: 256 * KiB,
   /** The files of one such package. One with more is named. */

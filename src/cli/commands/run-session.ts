@@ -97,7 +97,9 @@ export class RunSession {
     const request = {
       ...asked,
       ...(this.options.input && { input: true }),
-      ...((asked.secrets ?? asked.inside) !== undefined && isPiped && { unmaskedStdout: true }),
+      // The node can add secrets for the addresses of an environment.
+      ...((asked.secrets ?? asked.inside ?? asked.environment) !== undefined &&
+        isPiped && { unmaskedStdout: true }),
     }
     const release = this.cli.io.onInterrupt((signal) => this.interrupt(signal))
     const left = new Promise<'left'>((settle) => {

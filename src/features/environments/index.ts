@@ -1,5 +1,6 @@
 /** A task has the Python packages that its command has at home (ADR 0127). */
 
+import type { Notice } from '../../base/index.ts'
 import { defineFeature } from '../feature.ts'
 
 const COMMON = { entries: ['run', 'submit', 'mcp', 'shell'], since: '0.6', isDerived: true } as const
@@ -25,7 +26,9 @@ export const environmentsFeature = defineFeature({
   completeRequest: async (cli, { environment }: { environment?: string | false }, request) => {
     if (environment === false || (environment ?? request.folder) === undefined) return request
     const { findEnvironment } = await import('./cli/find-environment.ts')
-    const found = await findEnvironment(cli.io, request, environment)
+    const notices: Notice[] = []
+    const found = await findEnvironment(cli.io, request, environment, (more) => notices.push(...more))
+    await cli.notices.print(notices)
     const { withNodePackages } = await import('./cli/node-packages.ts')
     return withNodePackages(found ? { ...request, environment: found } : request)
   },

@@ -38,10 +38,10 @@ export class TaskAdmission {
   }
 
   /** Lets features complete a request on the machine where it was typed. */
-  async prepare(given: RunRequest): Promise<RunRequest> {
+  async prepare(given: RunRequest, isDryRun = false): Promise<RunRequest> {
     if (given.typedOn !== undefined) return given
     let request = given
-    for (const prepare of this.init.node.hooks.all('prepare')) request = await prepare(request)
+    for (const prepare of this.init.node.hooks.all('prepare')) request = await prepare(request, isDryRun)
     return request.folder ? { ...request, asTyped: request } : request
   }
 

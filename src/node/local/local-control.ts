@@ -480,7 +480,10 @@ export class CoreControlHandlers implements CoreHandlers {
     return buildExplanationView(plan, fetches ?? describeTaskState(record, prepared) + away, place)
   }
 
-  async plan(asked: RunRequest): Promise<PlacementExplanationView> {
+  async plan(given: RunRequest): Promise<PlacementExplanationView> {
+    // The packages of an environment decide which workers may get the task.
+    const asked =
+      given.environment?.packages === undefined ? await this.admission.prepare(given, true) : given
     const { request, sent } = await this.admission.folders.measure(this.accepted(asked))
     const { on, demand = {} } = request
     if (request.secretValues !== undefined) this.admission.secrets.valuesOf(request)

@@ -56,8 +56,8 @@ export interface Hooks {
   /** Whether this node runs the schedules that `author` created. */
   readonly runsSchedulesOf?: (author: PeerId) => boolean
 
-  /** Completes a `run` or `submit` request, once, on the machine where it was typed. */
-  readonly prepare?: (request: RunRequest) => Promise<RunRequest>
+  /** Completes a `run` or `submit` request, once, on the machine where it was typed. For a dry run, it stores nothing. */
+  readonly prepare?: (request: RunRequest, isDryRun: boolean) => Promise<RunRequest>
   /** Validates or rewrites a `run` or `submit` request. Also runs for a dry run, and again on a machine that takes over the task. @throws CodedError */
   readonly admit?: (request: RunRequest) => RunRequest
   readonly filter?: PlacementFilter

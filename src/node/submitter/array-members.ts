@@ -263,16 +263,16 @@ export class TaskArrayDriver {
       if (known !== undefined) return known
       try {
         const { folder } = this.record
-        const git = folder?.followsChanges
+        const rescanned = folder?.followsChanges
           ? await resultDownloads().rescan({ ...this.record, taskId })
-          : folder?.git
+          : {}
         if (this.record.cancelRequested) return 'the array was cancelled'
         if (hasReachedMaxFailures(this.record.array)) return 'too many members have failed'
         known = this.tasks.submitWork(
           buildArrayMemberTask(
             cores === undefined ? this.record : asFiller(this.record, cores),
             position,
-            git,
+            rescanned,
             this.self,
           ),
         )

@@ -18,12 +18,12 @@ import {
 import { defaultTaskNameOf } from '../events/task-facts.ts'
 import type { NewTask } from './new-task.ts'
 import { resolveFallbackPolicy } from './placing.ts'
-import type { FolderGitState } from './submitter-context.ts'
+import type { RescannedFolder } from './submitter-context.ts'
 
 export function buildArrayMemberTask(
   whole: TaskRecord,
   position: number,
-  git: FolderGitState,
+  rescanned: RescannedFolder,
   self: NodeId,
 ): NewTask {
   const { on, demand, fallback, mayBind, deadlineUnixMs, retries, isFiller } = whole
@@ -51,7 +51,7 @@ export function buildArrayMemberTask(
     ...(whole.keeper && { keeper: whole.keeper }),
     folder: whole.folder && {
       ...whole.folder,
-      git,
+      ...rescanned,
       home: undefined,
       checkpoint: undefined,
       unfetched: undefined,

@@ -14,7 +14,8 @@ import {
   functionCallOf,
   hasSecrets,
   isInteractiveOrNested,
-  needsTrustedWorker,
+  listPrivateInputs,
+  type PrivateFiles,
   readGroupRankInfo,
   type TaskRecord,
   uploadedFolderOf,
@@ -40,7 +41,7 @@ export type PlacementFields = Pick<
   | 'array'
   | 'fallback'
   | 'mayBind'
-> & { readonly folder?: { readonly hasEnvFile?: boolean | undefined } | undefined }
+> & { readonly folder?: PrivateFiles | undefined }
 
 /** Whether the task may restart on another machine when its worker is lost. */
 function movesOf(about: PlacementFields): PlacementTask['moves'] {
@@ -63,6 +64,7 @@ export function buildPlacementTask(about: PlacementFields): PlacementTask {
     isFiller,
   } = about
   const { resources = {} } = demand
+  const privateInputs = listPrivateInputs(commandOf(work), about.folder)
   const imageOn = commandOf(work)?.image_build?.on
   return {
     id: taskId,
@@ -80,10 +82,7 @@ export function buildPlacementTask(about: PlacementFields): PlacementTask {
     isForNow: isInteractiveOrNested(work),
     moves: movesOf(about),
     ...(hasSecrets(work) && { hasSecrets: true }),
-    ...(needsTrustedWorker(commandOf(work)?.secrets, about.folder?.hasEnvFile) && {
-      needsTrust: true,
-      trustedWorkers: demand.trustedWorkers,
-    }),
+    ...(privateInputs.length > 0 && { privateInputs, trustedWorkers: demand.trustedWorkers }),
     hasFiles: uploadedFolderOf(work) !== undefined,
     filesBytes: uploadedFolderOf(work)?.bytes ?? 0,
   }

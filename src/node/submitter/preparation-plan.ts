@@ -1,7 +1,7 @@
 /** Chooses the waiting tasks that are prepared, and their workers (ADR 0126). */
 
 import {
-  isInstallerVariable,
+  isBuildVariable,
   keepsCopy,
   LIMITS,
   listDatasetOptions,
@@ -43,7 +43,7 @@ function findFolderToPrepare(record: TaskRecord): UploadedFolder | undefined {
 function findEnvironmentToPrepare(record: TaskRecord): PythonEnvironment | undefined {
   const { environment, secrets = {} } = commandOf(record.work) ?? {}
   const isBuilt = (environment?.packages ?? environment?.tools) !== undefined
-  return isBuilt && !Object.keys(secrets).some(isInstallerVariable)
+  return isBuilt && !Object.keys(secrets).some((name) => isBuildVariable(name, environment))
     ? { ...environment, local: findEarlySetup(record) && environment?.local }
     : undefined
 }

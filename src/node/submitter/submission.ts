@@ -229,8 +229,8 @@ export class Submission {
 
   /** Rescans the folder, so that its current content is uploaded. @throws CodedError */
   async rescan(): Promise<void> {
-    const git = await this.context.resultDownloads().rescan(this.task.record)
-    if (git !== undefined) this.handle({ type: 'folder-updated', change: { git } })
+    const change = await this.context.resultDownloads().rescan(this.task.record)
+    this.handle({ type: 'folder-updated', change })
   }
 
   /** Resolves when the task has changed or its log has grown. */

@@ -37,7 +37,8 @@ import type { TaskSecretStore } from './task-secrets.ts'
 /** How long a newly started node waits for its peers' connections and records. Any that take longer are unlikely to come soon. */
 export const PEER_CONNECT_GRACE_MS = 3000
 
-export type FolderGitState = NonNullable<TaskRecord['folder']>['git']
+/** What a later scan changes in the record of a task. */
+export type RescannedFolder = Pick<NonNullable<TaskRecord['folder']>, 'git' | 'privatePaths'>
 
 /** Downloads the files that tasks have made or changed. */
 export interface ResultDownloadService {
@@ -67,7 +68,7 @@ export interface ResultDownloadService {
   /** The checkpoints of a task that were put into its folder. */
   listCheckpoints(folder: string, taskId: string): Promise<readonly string[]>
   /** Rescans the folder of a task that is not running, so that its current content is uploaded. @throws CodedError */
-  rescan(record: TaskRecord): Promise<FolderGitState>
+  rescan(record: TaskRecord): Promise<RescannedFolder>
   /** Lets a waiting task have the results of further tasks, as if `--after` had named them. @throws CodedError */
   addDependencies(record: TaskRecord, ranges: TaskRanges): Promise<void>
   /** Called when the task has ended, so that the snapshot of its folder can be released. */
@@ -172,7 +173,7 @@ export const NO_RESULT_DOWNLOADS: ResultDownloadService = {
   release: () => undefined,
   later: () => undefined,
   addDependencies: async () => undefined,
-  rescan: async () => undefined,
+  rescan: async () => ({}),
   forget: () => undefined,
 }
 

@@ -10,6 +10,8 @@ export type SecretsLookup = Pick<RunRequest, 'secrets' | 'secretValues'> & { rea
 export interface TaskSecretStore {
   /** Whether `populi secret set` has stored this name. */
   has(name: string): boolean
+  /** Does what `populi secret set` does. @throws CodedError `limit.exceeded`, `store.write_failed` */
+  set(name: string, value: string): Promise<unknown>
   /** @throws CodedError `secret.unknown`, `secret.not_kept`, `limit.exceeded` */
   valuesOf(owner: SecretsLookup): SecretValues
   /**
@@ -31,6 +33,7 @@ function refuseAny({ secrets = {} }: SecretsLookup): SecretValues {
 /** A stub for nodes without the `secrets` feature. It rejects any request that has secrets. */
 export const NO_SECRETS: TaskSecretStore = {
   has: () => false,
+  set: async (name) => refuseAny({ secrets: { [name]: 'store' } }),
   valuesOf: refuseAny,
   keep: async (_, request) => {
     refuseAny(request)

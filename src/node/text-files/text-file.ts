@@ -16,7 +16,30 @@ const LINE_FEED = 0x0a
 const PIECE_BYTES = 65_536
 
 /** @throws CodedError `input.not_text`, `limit.exceeded`; the system's error when the file cannot be read. */
-export function readTextFile(path: string, bytesMax: number): string {
+export const readTextFile = (path: string, bytesMax: number): string =>
+  decodeText(path, readBytes(path, bytesMax))
+
+/**
+ * Reads a file of another program, such as pip, which takes more encodings. Only its ASCII characters are sure to be right.
+ * @throws CodedError `limit.exceeded`; the system's error when the file cannot be read.
+ */
+export function readForeignText(path: string, bytesMax: number): string {
+  const bytes = readBytes(path, bytesMax)
+  const mark = bytes.length % 4 === 0 && bytes.toString('hex', 0, 4)
+  if (mark === 'fffe0000' || mark === '0000feff') {
+    const units = mark === 'fffe0000' ? bytes : bytes.swap32()
+    const toCharacter = (at: number): string =>
+      String.fromCodePoint(Math.min(units.readUInt32LE(at), 0x10ffff))
+    return Array.from({ length: bytes.length / 4 - 1 }, (_, at) => toCharacter(4 + 4 * at)).join('')
+  }
+  // Without their NUL bytes, lines that were appended in UTF-16 read like the others.
+  return (
+    tryOrUndefined(() => decodeText(path, bytes)) ??
+    bytes.toString('latin1').replace(/^(\xff\xfe|\xfe\xff|\xef\xbb\xbf)|\0/g, '')
+  )
+}
+
+function readBytes(path: string, bytesMax: number): Buffer {
   const file = openSync(path, 'r')
   try {
     const { size } = fstatSync(file)
@@ -27,7 +50,7 @@ export function readTextFile(path: string, bytesMax: number): string {
     for (let bytes = 0; bytes <= bytesMax; ) {
       const piece = Buffer.allocUnsafe(PIECE_BYTES)
       const count = readSync(file, piece)
-      if (count === 0) return decodeText(path, Buffer.concat(pieces))
+      if (count === 0) return Buffer.concat(pieces)
       pieces.push(Buffer.from(piece.subarray(0, count)))
       bytes += count
     }

@@ -20,7 +20,9 @@ export function buildWheel(version: string, name = 'tiny', bytes = Buffer.alloc(
   )
   const record = `${lines.join('')}${info}/RECORD,,\n`
   const all = Object.entries({ ...files, [`${info}/RECORD`]: record })
-  return zipSync(Object.fromEntries(all.map(([path, content]) => [path, Buffer.from(content)])))
+  return zipSync(Object.fromEntries(all.map(([path, content]) => [path, Buffer.from(content)])), {
+    mtime: '2020-01-01',
+  })
 }
 
 export class PackageIndex {
@@ -30,18 +32,24 @@ export class PackageIndex {
   /** The `.pth` file of each wheel. */
   pth = ''
   private readonly server: Server
+  private readonly token: string | undefined
 
-  /** @param login such as `ann:secret`. */
-  constructor(login?: string) {
+  /** @param login such as `ann:secret`. @param token must be in the path or the query. */
+  constructor(login?: string, token?: string) {
+    this.token = token
     this.server = createServer(({ url = '', headers }, response) => {
       this.requests += 1
       void this.gate.then(() => {
         const [, name, version] = /\/(tiny|jax)(?:\/$|-(\d)-)/.exec(url) ?? []
         const links = [...'123456789']
           .map((one) => `${name}-${one}-py3-none-any.whl`)
-          .map((file) => `<a href="/${file}">${file}</a>`)
+          .map((file) => `<a href="../${file}">${file}</a>`)
         if (login && headers.authorization !== `Basic ${btoa(login)}`) response.writeHead(401).end()
-        else if (version) response.end(buildWheel(version, name, undefined, this.pth))
+        else if (token && !url.includes(token)) response.writeHead(404).end()
+        else if (version)
+          response
+            .setHeader('cache-control', 'max-age=600')
+            .end(buildWheel(version, name, undefined, this.pth))
         else if (name) response.writeHead(200, { 'content-type': 'text/html' }).end(links.join('\n'))
         else response.writeHead(404).end()
       })
@@ -49,7 +57,7 @@ export class PackageIndex {
   }
 
   get url(): string {
-    return `http://127.0.0.1:${(this.server.address() as AddressInfo).port}/simple`
+    return `http://127.0.0.1:${(this.server.address() as AddressInfo).port}/${this.token ? `${this.token}/` : ''}simple`
   }
 
   async start(): Promise<this> {

@@ -51,6 +51,7 @@ async function install(recorded: string, plans: readonly [string, string | undef
   const request = {
     installer,
     indexes: [],
+    site: '',
     target: NVIDIA,
     isSamePlatform: true,
     absent: new Map(),

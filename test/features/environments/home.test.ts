@@ -1,3 +1,4 @@
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: the syntax of requirements files.
 /** Which environment a command gets, and what is recorded of it. */
 
 import { execSync } from 'node:child_process'
@@ -6,13 +7,16 @@ import { chmodSync, mkdirSync, mkdtempSync, realpathSync, rmSync, utimesSync, wr
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
+import type { Notice } from '../../../src/base/index.ts'
 import { findMissingInputHint } from '../../../src/cli/missing-input-hints.ts'
 import { findEnvironment } from '../../../src/features/environments/cli/find-environment.ts'
 import { withNodePackages } from '../../../src/features/environments/cli/node-packages.ts'
 import { activate } from '../../../src/features/environments/core/activation.ts'
+import { restoreCredentials } from '../../../src/features/environments/core/credentials.ts'
 import { installedSchema, localPackagesSchema } from '../../../src/features/environments/core/installed.ts'
 import { EnvironmentRecorder } from '../../../src/features/environments/node/home/recorder.ts'
 import { pack, unpack } from '../../../src/features/environments/node/packing.ts'
+import { withUrlSecrets } from '../../../src/features/environments/node/url-secrets.ts'
 
 const SITE = 'lib/python3.12/site-packages'
 let root: string
@@ -204,14 +208,83 @@ test('indexes keep their order, and lose their passwords', async () => {
   })
   const { indexes = [] } = (await find('python', { ...activated(), UV_INDEX: 'a=https://u:s@a' })) ?? {}
   expect(indexes.filter(({ url }) => /\/\/\w(\/|$)/.test(url))).toEqual([
-    { kind: 'extra', name: 'a', url: 'https://a' },
+    { kind: 'extra', name: 'a', url: 'https://a', isPrivate: true },
     { kind: 'extra', name: 'b', url: 'https://b' },
     { kind: 'links', url: 'https://f/x.html' },
-    { kind: 'extra', url: 'https://g' },
-    { kind: 'default', url: 'https://c/simple' },
+    { kind: 'extra', url: 'https://g', isPrivate: true },
+    { kind: 'default', url: 'https://c/simple', isPrivate: true },
     { kind: 'extra', url: 'https://d' },
     { kind: 'extra', url: 'https://e' },
   ])
+})
+
+const listIndexes = async (env = {}, more = {}) =>
+  ((await find('python', { ...activated(), ...env }, more))?.indexes ?? []).flatMap(
+    ({ kind, url }) => `${kind} ${url}`,
+  )
+
+test.each([
+  [{ PIP_INDEX_URL: 'http://me:abc,def ghi@a/simple' }, ['default http://a/simple']],
+  [{ UV_FIND_LINKS: 'http://me:abc,def@a/x,http://b' }, ['links http://a/x', 'links http://b']],
+  [{ PIP_EXTRA_INDEX_URL: 'http://me:abc def@a http://b/x,y' }, ['extra http://b/x,y']],
+])('no part of the password in %j is recorded', async (env, expected) => {
+  expect(await listIndexes(env)).toEqual(expected)
+})
+
+test('the index of a requirements file is asked before that of a variable, and keeps only variables that the task has', async () => {
+  write({ 'p/requirements.txt': '-i https://${ME}:${TOKEN}@a/simple\n' })
+  const env = { PIP_INDEX_URL: 'https://b', ME: 'me', TOKEN: 'x' }
+  expect(await listIndexes(env)).toEqual(['default https://b', 'extra https://a/simple'])
+  expect(await listIndexes(env, { env: { ME: 'me' }, secrets: { TOKEN: 'shell' } })).toContain(
+    'extra https://${ME}:${TOKEN}@a/simple',
+  )
+})
+
+test('an unreadable pyproject.toml is named without its text', async () => {
+  write({ 'p/pyproject.toml': '[[tool.uv.index]]\nurl = https://me:hunter2@a\n' })
+  const notices: Notice[] = []
+  const shell = { cwd: join(root, 'p'), env: { HOME: root, ...activated() } }
+  await findEnvironment(shell, buildRequest('python'), undefined, (more) => notices.push(...more))
+  expect(notices).toEqual([
+    {
+      code: 'environment.unread_indexes',
+      text: expect.stringMatching(/^(?!.*hunter2).*pyproject\.toml .*line 2/),
+    },
+  ])
+})
+
+test('the tokens of URLs leave the record for variables, and a retry keeps only those that it needs', async () => {
+  const origin = (url: string) => ({
+    [`p/.venv/${SITE}/a-1.dist-info/direct_url.json`]: JSON.stringify({ url }),
+  })
+  write(origin('https://h/a.whl?token=first'))
+  const secrets = new Map<string, string>()
+  const given = {
+    prefix: join(root, 'p/.venv'),
+    indexes: [{ kind: 'extra' as const, url: 'https://h/Xk3fQ9zL/simple' }],
+  }
+  const environment = await new EnvironmentRecorder(() => 0).record(given, undefined, secrets)
+  const urls = [
+    unpack(installedSchema, environment.packages ?? '').packages[0]?.url ?? '',
+    environment.indexes?.[0]?.url ?? '',
+  ]
+  expect(urls.join()).not.toMatch(/first|Xk3/)
+  expect(urls.map((url) => restoreCredentials(url, Object.fromEntries(secrets)))).toEqual([
+    'https://h/a.whl?token=first',
+    'https://h/Xk3fQ9zL/simple',
+  ])
+  expect(() => restoreCredentials('https://h/${T}', {})).toThrow('--env T')
+
+  const request = withUrlSecrets(
+    buildRequest('python', { environment, secrets: { OWN: 'shell' } }),
+    secrets.keys(),
+  )
+  expect(Object.values(request.secrets ?? {})).toEqual(['shell', 'store', 'store'])
+  expect(Object.keys(withUrlSecrets(request, []).secrets ?? {})).toHaveLength(2)
+  expect(withUrlSecrets({ ...request, environment: undefined }, [])).toMatchObject({
+    secrets: { OWN: 'shell' },
+    demand: { resources: { extra: expect.not.objectContaining({ url_variables: true }) } },
+  })
 })
 
 async function record(prefix: string, recorder = new EnvironmentRecorder(() => Number.MAX_SAFE_INTEGER)) {

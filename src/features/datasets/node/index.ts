@@ -18,7 +18,7 @@ export function create(host: Host): FeatureParts<typeof DATASET_CALLS> {
   return {
     handlers: { awaitedDatasets: ({ task }) => submitter.listAwaited(task) },
     start: () => void files().kept.caches.push(store),
-    prepare: (request) => submitter.prepare(request),
+    prepare: async (request, isDryRun) => (isDryRun ? request : await submitter.prepare(request)),
     steps: (init) => steps.list(init),
   }
 }

@@ -1,8 +1,9 @@
 /** The words of a command, and of the scripts and Makefiles that it runs. */
 
-import { existsSync, readFileSync, statSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { LIMITS, tryOrUndefined } from '../../../base/index.ts'
+import { readForeignText } from '../../../node/text-files/index.ts'
 
 const MAKEFILES = ['GNUmakefile', 'makefile', 'Makefile']
 
@@ -16,7 +17,9 @@ export interface CommandWords {
 export const readSmallText = (path: string): string =>
   tryOrUndefined(() => {
     const stats = statSync(path, { throwIfNoEntry: false })
-    return stats?.isFile() && stats.size <= LIMITS.inspectedScriptBytesMax ? readFileSync(path, 'utf8') : ''
+    return stats?.isFile() && stats.size <= LIMITS.inspectedScriptBytesMax
+      ? readForeignText(path, LIMITS.inspectedScriptBytesMax)
+      : ''
   }) ?? ''
 
 /** `$(dirname $0)/a.sh` and `${DIR}/a.sh` both give `$/a.sh`. */

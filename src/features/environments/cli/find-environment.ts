@@ -22,7 +22,7 @@ import {
   readSmallText,
   splitWords,
 } from './command-words.ts'
-import { readIndexes } from './indexes.ts'
+import { type IndexSearch, readIndexes } from './indexes.ts'
 
 /** These start no other program, so they need not wait for a build. */
 const WITHOUT_PYTHON =
@@ -48,6 +48,7 @@ export async function findEnvironment(
   io: Shell,
   { argv, folder, env, secrets, demand }: RunRequest,
   named: string | undefined,
+  warn: IndexSearch['warn'] = () => undefined,
 ): Promise<PythonEnvironment | undefined> {
   const given = { ...env, ...secrets }
   if (demand?.resources?.image !== undefined || 'PATH' in given) return undefined
@@ -110,7 +111,7 @@ export async function findEnvironment(
     ...(needed.length > 0 && { tools: needed }),
     ...(unsentVariables.length > 0 && { unsentVariables }),
     ...(!isInCopy && findHomePaths(shell, prefix, argv, { ...command, words })),
-    ...(await readIndexes(shell, prefix, [cwd, project])),
+    ...readIndexes({ env: io.env, given: Object.keys(given), warn }, prefix, [cwd, project]),
   }
 }
 

@@ -1,23 +1,32 @@
 /** Reads the package indexes that pip, uv and Poetry use at home. */
 
-import { existsSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
-import { checkLimit, LIMITS, type PythonEnvironment, tryOrUndefined } from '../../../base/index.ts'
+import {
+  CodedError,
+  checkLimit,
+  describeFileError,
+  dropCredentials,
+  expandUrlVariables,
+  invalidInput,
+  isPrivateUrl,
+  LIMITS,
+  listUrlVariables,
+  type Notice,
+  notice,
+  type PythonEnvironment,
+  VARIABLE_LOGIN,
+} from '../../../base/index.ts'
 import type { CliIo } from '../../../cli/index.ts'
-import { dropCredentials } from '../core/credentials.ts'
+import { parseToml, readForeignText, splitLines } from '../../../node/text-files/index.ts'
+import { type LineOptions, parseRequirementOptions } from '../core/requirements.ts'
 import { readSmallText } from './command-words.ts'
 
 type Index = NonNullable<PythonEnvironment['indexes']>[number]
 type Table = Readonly<Record<string, unknown>>
 
-const KINDS = {
-  'index-url': 'default',
-  i: 'default',
-  'extra-index-url': 'extra',
-  'find-links': 'links',
-  f: 'links',
-} as const
+const KINDS = { 'index-url': 'default', 'extra-index-url': 'extra', 'find-links': 'links' } as const
 const VARIABLES = {
   UV_DEFAULT_INDEX: 'default',
   UV_INDEX_URL: 'default',
@@ -29,17 +38,25 @@ const VARIABLES = {
   PIP_FIND_LINKS: 'links',
 } as const
 
-/** Only the first default index counts. @param folders where the project's files are. @throws CodedError `limit.exceeded` */
-export async function readIndexes(
-  { env }: Pick<CliIo, 'env'>,
+export interface IndexSearch {
+  readonly env: CliIo['env']
+  /** The names of the variables that the task gets. */
+  readonly given: readonly string[]
+  /** Takes a notice about each file that may name an index, and cannot be read. */
+  readonly warn: (notices: readonly Notice[]) => void
+}
+
+/** @param folders where the project's files are. @throws CodedError `limit.exceeded` */
+export function readIndexes(
+  search: IndexSearch,
   prefix: string,
   folders: readonly string[],
-): Promise<Pick<PythonEnvironment, 'indexes' | 'linkFolders'>> {
+): Pick<PythonEnvironment, 'indexes' | 'linkFolders'> {
+  const { env, given } = search
   const home = env['HOME'] ?? homedir()
   const config = env['XDG_CONFIG_HOME'] || join(home, '.config')
   const own = [...new Set(folders)]
   const ofPip = [
-    ...listRequirementFiles(own),
     env['PIP_CONFIG_FILE'] ?? [],
     [
       prefix,
@@ -57,70 +74,132 @@ export async function readIndexes(
   // pip looks for a relative folder beside the file that names it, and then in the working directory.
   const locate = (found: readonly Index[], bases: readonly string[]): Index[] =>
     found.flatMap((one) => {
-      if (isRemote(one)) return { ...one, url: dropCredentials(one.url) }
+      if (isRemote(one)) return removeLogin(one, given)
       const path = one.url.replace(/^file:(\/\/)?/, '').replace(/^~(?=\/)/, () => home)
       const url = bases.map((base) => resolve(base, path)).find((folder) => existsSync(folder))
-      return url === undefined ? [] : { ...one, url }
+      return url === undefined || one.kind !== 'links' ? [] : { ...one, url }
     })
-  const readToml = async (path: string): Promise<Index[]> =>
-    locate(await parseToml(readSmallText(path)), [dirname(path)])
-  const all = [
-    ...Object.entries(VARIABLES).flatMap(([name, kind]) => locate(parseUrls(kind, env[name]), own)),
-    ...(await Promise.all(ofUv.map(readToml))).flat(),
-    ...ofPip.flatMap((path) => locate(parsePipOptions(readSmallText(path)), [dirname(path), ...own])),
-  ]
-  const unique = all.filter(
-    (one, at) =>
-      at ===
-      all.findIndex(({ url, kind }) => url === one.url || (kind === 'default' && one.kind === 'default')),
+  const ofVariables = Object.entries(VARIABLES).flatMap(([name, kind]) =>
+    locate(parseUrls(kind, name === 'UV_FIND_LINKS' ? splitAtCommas(env[name]) : env[name]), own),
   )
+  const ofToml = ofUv.flatMap((path) => locate(readFile(search, path, parseTomlIndexes), [dirname(path)]))
+  const isOfUv = /^uv *=/m.test(readSmallText(join(prefix, 'pyvenv.cfg')))
+  const required = own.flatMap((folder) =>
+    locate(readRequirements(search, join(folder, 'requirements.txt'), isOfUv), own),
+  )
+  // pip prefers the index of a requirements file to that of a variable, and uv the other way round. So both are asked.
+  const hasDefault = [...ofVariables, ...ofToml].some(({ kind }) => kind === 'default')
+  const all = [
+    ...ofVariables,
+    ...ofToml,
+    ...required.map((one): Index => (hasDefault && one.kind === 'default' ? { ...one, kind: 'extra' } : one)),
+    ...ofPip.flatMap((path) => locate(readFile(search, path, parsePipSettings), [dirname(path), ...own])),
+  ]
+  const isSame = (one: Index, other: Index): boolean =>
+    one.url === other.url || (one.kind === 'default' && other.kind === 'default')
+  const unique = all.filter((one, at) => at === all.findIndex((other) => isSame(one, other)))
   checkLimit('the number of package indexes', unique.length, LIMITS.environmentIndexesMax)
   const linkFolders = unique.flatMap((one) => (isRemote(one) ? [] : one.url))
   return { indexes: unique.filter(isRemote), ...(linkFolders.length > 0 && { linkFolders }) }
 }
 
-const isRemote = ({ url }: Index): boolean => /^https?:/.test(url)
+const isRemote = ({ url }: Pick<Index, 'url'>): boolean => /^https?:/i.test(url)
 
-/** Each `requirements.txt`, and the files that it includes with `-r` or `-c`. */
-function listRequirementFiles(folders: readonly string[]): string[] {
-  const files = new Set(folders.map((one) => join(one, 'requirements.txt')))
-  // A set's iterator also visits what is added meanwhile.
-  for (const file of files) {
-    const lines = readSmallText(file).matchAll(
-      /^\uFEFF?[ \t]*(?:-[rc]|--requirement|--constraint)[ \t=]*(\S+)/gm,
-    )
-    for (const [, path = ''] of lines) files.add(resolve(dirname(file), path))
-    checkLimit('the number of requirements files', files.size, LIMITS.requirementFilesMax)
-  }
-  return [...files]
+/** A login stays only if it consists of variables that the task gets. What is left of a URL that a space has cut is dropped. */
+function removeLogin(index: Index, given: readonly string[]): Index[] {
+  const [login = ''] = VARIABLE_LOGIN.exec(index.url) ?? []
+  const isKept = login !== '' && listUrlVariables(login).every((name) => given.includes(name))
+  const url = isKept ? index.url : dropCredentials(index.url.replaceAll(' ', '%20'))
+  const isPrivate = login !== '' || isPrivateUrl(index.url.replaceAll(' ', '%20'))
+  return URL.canParse(url.replace(/\$\{\w+\}/g, '1'))
+    ? [{ ...index, url, ...(isPrivate && { isPrivate }) }]
+    : []
 }
 
-/** Only `--find-links` may name a folder. */
+/** A comma in a login separates nothing. */
+const splitAtCommas = (list = ''): string[] => list.match(/(?:https?:\/\/[^\s/]*@|[^,])+/gi) ?? []
+
+function readFile<Item>({ warn }: IndexSearch, path: string, parse: (text: string) => Item[]): Item[] {
+  try {
+    const isFile = statSync(path, { throwIfNoEntry: false })?.isFile()
+    return isFile ? parse(readForeignText(path, LIMITS.dependencyFileBytesMax)) : []
+  } catch (thrown) {
+    if ((thrown as NodeJS.ErrnoException).code === 'ENOTDIR') return []
+    const cause = thrown instanceof CodedError ? thrown.message : describeFileError(thrown)
+    warn(notice('environment.unread_indexes', { path, cause }))
+    return []
+  }
+}
+
+/** @param keepsExtras in pip, but not in uv, `--index-url` also removes the extra indexes before it. */
+export function readRequirements(search: IndexSearch, first: string, keepsExtras: boolean): Index[] {
+  let [found, isNoIndex] = [[] as Index[], false]
+  let count = 0
+  // A value within a URL may be a token, so the worker fills it in if the task has that variable.
+  const expand = (line: string): string =>
+    line.replace(/(https?:\/\/\S*)|\$\{[A-Z0-9_]+\}/gi, (word, url?: string) =>
+      url === undefined ? expandUrlVariables(word, search.env) : word,
+    )
+  const apply = ({ indexUrl, extraIndexUrls, findLinks, ...line }: LineOptions, folder: string): void => {
+    isNoIndex ||= line.isNoIndex
+    const isKept = ({ kind }: Index): boolean =>
+      kind === 'links' || (!isNoIndex && (!indexUrl || (keepsExtras && kind === 'extra')))
+    const beside = findLinks && [resolve(folder, findLinks)].find((path) => existsSync(path))
+    found = [
+      ...found.filter(isKept),
+      ...(indexUrl && !isNoIndex ? [{ kind: 'default', url: indexUrl } as const] : []),
+      ...(isNoIndex ? [] : extraIndexUrls).map((url) => ({ kind: 'extra', url }) as const),
+      ...(findLinks ? [{ kind: 'links', url: beside || findLinks } as const] : []),
+    ]
+  }
+  const read = (path: string, above: readonly string[]): void => {
+    checkLimit('the number of requirements files', ++count, LIMITS.requirementFilesMax)
+    for (const line of readFile(search, path, (text) => parseRequirementOptions(splitLines(text), expand))) {
+      const included = line.included?.replace(/^file:(\/\/)?/, '')
+      if (included === undefined) apply(line, dirname(path))
+      else if (isRemote({ url: included }))
+        search.warn(notice('environment.unread_indexes', { path, cause: 'it includes a file by its URL' }))
+      else if (![...above, path].includes(resolve(dirname(path), included)))
+        read(resolve(dirname(path), included), [...above, path])
+    }
+  }
+  read(first, [])
+  return found
+}
+
+/** There is only one default index. Lists are separated by white space, and uv takes `NAME=URL`. */
 const parseUrls = (kind: Index['kind'], value: unknown, name?: unknown): Index[] =>
-  Array.from(
-    `${[value ?? []].flat().join(' ')}`.matchAll(
-      kind === 'links' ? /(?:([\w.-]+)=)?([^\s,]+)/g : /(?:([\w.-]+)=)?(https?:\/\/[^\s,]+)/g,
-    ),
-    ([, own, url = '']) => {
-      const given = own ?? name
-      return { kind, url, ...(typeof given === 'string' && /^[\w.-]{1,100}$/.test(given) && { name: given }) }
-    },
-  )
+  [value ?? []]
+    .flat()
+    .flatMap((one) => (kind === 'default' ? `${one}`.trim().split(/\s+#/, 1) : `${one}`.split(/\s+/)))
+    .flatMap((word) => {
+      const [, given = name, url = word] = /^([\w.-]+)=(https?:.*)/is.exec(word) ?? []
+      const isName = typeof given === 'string' && /^[\w.-]{1,100}$/.test(given)
+      return url === '' ? [] : { kind, url, ...(isName && { name: given }) }
+    })
 
-/** Reads `--index-url URL` of a requirements file, and `index-url = URL` of `pip.conf`, whose values go on in indented lines. */
-const parsePipOptions = (text: string): Index[] =>
-  [
-    ...text
-      .replace(/(^|\s)[#;].*/g, '')
-      .matchAll(
-        /^\uFEFF?-{0,2}(index[-_]url|extra[-_]index[-_]url|find[-_]links|(?<=-)[if])\b[ \t=:]*(.*(?:\r?\n[ \t]+\S.*)*)/gm,
+/** The values of `pip.conf` go on in lines that are indented further. Those for `install` count before the global ones. */
+function parsePipSettings(text: string): Index[] {
+  const sections = splitLines(text)
+    .filter((line) => !/^\s*([#;]|$)/.test(line))
+    .join('\n')
+    .split(/^[ \t]*(?=\[)/m)
+  return ['[install]', '[global]', '[download]']
+    .flatMap((title) => sections.filter((section) => section.startsWith(title)))
+    .flatMap((section) => [
+      ...section.matchAll(
+        /^([ \t]*)(?:--)?(index[-_]url|extra[-_]index[-_]url|find[-_]links)[ \t]*[=:](.*(?:\n\1[ \t].*)*)/gim,
       ),
-  ].flatMap(([, key = '', value]) => parseUrls(KINDS[key.replaceAll('_', '-') as keyof typeof KINDS], value))
+    ])
+    .flatMap(([, , key = '', value]) =>
+      parseUrls(KINDS[key.toLowerCase().replaceAll('_', '-') as keyof typeof KINDS], value),
+    )
+}
 
-async function parseToml(text: string): Promise<Index[]> {
+function parseTomlIndexes(text: string): Index[] {
   if (!/index|find-links|poetry\.source/.test(text)) return []
-  const { parse } = await import('smol-toml')
-  const table: Table = tryOrUndefined(() => parse(text)) ?? {}
+  // The error does not quote the line, which may have a password.
+  const table: Table = parseToml(text, ({ line }) => invalidInput(`line ${line}`, '…', 'valid TOML'))
   const { uv = table, poetry }: Table = Object(table['tool'])
   const listTables = (value: unknown): Table[] => [value ?? []].flat().map(Object)
   return [

@@ -1,16 +1,25 @@
-/** Keeps the passwords of indexes out of records and messages, and puts back those that a task's variables have. */
+/** Puts the credentials that a task's variables have back into the addresses of its indexes and packages. */
 
-/** Drops the user and password of each URL, and the token of a conda channel. The user of ssh is no secret. */
-export const dropCredentials = (text: string): string =>
-  text.replace(/(https?:\/\/)[^\s/]*@/g, '$1').replace(/(https?:\/\/[^\s/]+)\/t\/[^\s/]+/g, '$1')
+import { CodedError, dropCredentials, expandUrlVariables, listUrlVariables } from '../../../base/index.ts'
 
-/** @param variables of the task. @returns the URL as one of them has it, or else unchanged. */
-export function restoreCredentials(url: string, variables: Readonly<Record<string, string>>): string {
+/**
+ * @param variables of the task.
+ * @returns the URL with their values, and with its login if one of them has that. @throws CodedError `environment.build_failed`
+ */
+export function restoreCredentials(recorded: string, variables: Readonly<Record<string, string>>): string {
+  const missing = listUrlVariables(recorded).find(
+    (name) => !(Object.hasOwn(variables, name) && variables[name]),
+  )
+  if (missing !== undefined)
+    throw new CodedError('environment.build_failed', {
+      reason: `the address of an index needs the variable ${missing}, which \`--env ${missing}\` passes`,
+    })
+  const url = expandUrlVariables(recorded, variables)
   const trim = (text: string): string => text.replace(/\/+$/, '')
   const given =
     Object.values(variables)
       .join(' ')
-      .match(/https?:\/\/\S+/g) ?? []
+      .match(/https?:\/\/(?:(?!,https?:)\S)+/g) ?? []
   return given.find((one) => trim(dropCredentials(one)) === trim(url)) ?? url
 }
 

@@ -1,7 +1,7 @@
 /** What is installed in an environment at home. */
 
 import { z } from 'zod'
-import { formatFirstFew, LIMITS } from '../../../base/index.ts'
+import { formatFirstFew, LIMITS, replaceUrlSecrets } from '../../../base/index.ts'
 
 /** These become lines of an installer's input, so none may pass for an option or a further line. */
 const name = z.string().regex(/^[a-z0-9_][a-z0-9._-]*$/)
@@ -13,6 +13,8 @@ const packageSchema = z.object({
   version,
   /** Set if it came from no index. */
   url: url.optional(),
+  /** The hash of its installed files, if they can be replaced under the same version or URL. Absent before version 0.7. */
+  digest: z.string().max(LIMITS.idBytesMax).optional(),
 })
 export type Package = z.output<typeof packageSchema>
 
@@ -70,8 +72,14 @@ export const formatRequirement = ({ name, version, url }: Package): string =>
 export const listVersions = ({ python, conda = [], packages }: Installed): Record<string, string> => ({
   ...Object.fromEntries(conda.map(({ name, version, build }) => [name, `${version} ${build}`])),
   python,
-  ...Object.fromEntries(packages.map(({ name, version, url }) => [name, url ?? version])),
+  ...Object.fromEntries(packages.map((one) => [one.name, describeVersion(one)])),
 })
+
+/** Version 0.6 has recorded URLs with their tokens. */
+const describeVersion = ({ version, url, digest }: Package): string =>
+  url === undefined
+    ? version
+    : replaceUrlSecrets(url, () => '***').replace(/\$\{\w+\}/g, '***') + (digest ? ` (${digest})` : '')
 
 /** How another Python differs, as in `, with numpy 1.26 instead of 2.1, and lacks torch`. @param found the first of a name counts. */
 export function describeDifference(

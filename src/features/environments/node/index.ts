@@ -5,6 +5,7 @@ import { filesFeature } from '../../files/index.ts'
 import { installedSchema, listVersions } from '../core/installed.ts'
 import { EnvironmentRecorder } from './home/recorder.ts'
 import { unpack } from './packing.ts'
+import { type UrlSecrets, withUrlSecrets } from './url-secrets.ts'
 import { WorkerEnvironments } from './worker-environments.ts'
 
 type EnvironmentsService = {
@@ -15,18 +16,32 @@ type EnvironmentsService = {
 export function create(host: Host): FeatureParts<Record<never, never>, EnvironmentsService> {
   const recorder = new EnvironmentRecorder(() => host.clock.wall())
   const worker = new WorkerEnvironments(host)
-  const record = async ({ environment, folder }: RunRequest): Promise<PythonEnvironment | undefined> =>
-    environment && (await recorder.record(environment, folder?.path))
+  const record = async (
+    { environment, folder }: RunRequest,
+    secrets?: UrlSecrets,
+  ): Promise<PythonEnvironment | undefined> =>
+    environment && (await recorder.record(environment, folder?.path, secrets))
   return {
     handlers: {},
     start: () => void present(host.use(filesFeature), 'the feature files').kept.caches.push(worker.store),
     // A retry takes the environment as it is now, like its folder.
-    prepare: async (request) => {
-      if (request.environment === undefined || request.sameCodeAs) return request
-      const [environment, { folder }] = [await record(request), request]
-      if (folder === undefined || environment?.extensions === undefined) return { ...request, environment }
+    prepare: async (given, isDryRun) => {
+      if (given.sameCodeAs) return given
+      const secrets: UrlSecrets = new Map()
+      const environment = await record(given, secrets)
+      const request = withUrlSecrets(environment ? { ...given, environment } : given, secrets.keys())
+      if (isDryRun)
+        return {
+          ...request,
+          secretValues: request.secretValues && { ...request.secretValues, ...Object.fromEntries(secrets) },
+        }
+      // A retry needs them again, also from a shell that does not have them.
+      const vault = host.hooks.one('secrets')
+      for (const [name, value] of secrets) if (!vault?.has(name)) await vault?.set(name, value)
+      const { folder } = request
+      if (folder === undefined || environment?.extensions === undefined) return request
       const alsoIfThere = [...new Set([...(folder.alsoIfThere ?? []), ...environment.extensions])]
-      return { ...request, environment, folder: { ...folder, alsoIfThere } }
+      return { ...request, folder: { ...folder, alsoIfThere } }
     },
     steps: (init) => worker.listSteps(init),
     service: {

@@ -2,13 +2,7 @@
 
 import { randomUUID } from 'node:crypto'
 import { join } from 'node:path'
-import {
-  acceptsGpuKind,
-  type ExecutionId,
-  isInstallerVariable,
-  LIMITS,
-  present,
-} from '../../../base/index.ts'
+import { acceptsGpuKind, type ExecutionId, isBuildVariable, LIMITS, present } from '../../../base/index.ts'
 import { NO_DEADLINE } from '../../../exec/index.ts'
 import type { AttemptStep, Executor, Host, StepInit } from '../../../node/index.ts'
 import { type Command, commandOf, type OfferRecord } from '../../../task/index.ts'
@@ -45,7 +39,7 @@ export class WorkerEnvironments {
     if (command?.environment === undefined || record.resources?.image !== undefined) return []
     const { environment, env, secrets = {} } = command
     const isGuest = host.hooks.one('guests')?.list().includes(record.submitter) === true
-    const given = Object.entries(env).filter(([name]) => isInstallerVariable(name))
+    const given = Object.entries(env).filter(([name]) => isBuildVariable(name, environment))
     const confined: Executor = {
       run: (spec, reader) =>
         host.guardian.run(host.hooks.one('guests')?.confine(record, spec) ?? spec, reader),

@@ -46,7 +46,6 @@ import { areNested, isAtOrBelow } from '../core/index.ts'
 import type {
   FilesClient,
   FilesOpResult,
-  GitState,
   ResultDownloadRequest,
   ScanRequest,
   ScanSummary,
@@ -204,15 +203,16 @@ export class SubmitterFiles implements ResultDownloadService {
         ...(nested && !folder.followsEdits ? warnAboutNested(nested) : []),
       ]
       const { files, bytes, unsaved, uploaded } = seen
-      const folderSeen = { git: seen.git, after: seen.after, hasEnvFile: seen.hasEnvFile }
+      const folderSeen = {
+        git: seen.git,
+        after: seen.after,
+        named: seen.named,
+        privatePaths: seen.privatePaths,
+      }
       return {
         request: {
           ...request,
-          folder: {
-            ...folder,
-            followsEdits,
-            ...(seen.named && { alsoIfThere: [...(folder.alsoIfThere ?? []), ...seen.named] }),
-          },
+          folder: { ...folder, followsEdits },
           names,
           folderBytes,
           folderSeen,
@@ -268,18 +268,18 @@ export class SubmitterFiles implements ResultDownloadService {
     throw new CodedError('files.no_room_there', { node, room: formatSize(space), needed: formatSize(bytes) })
   }
 
-  async rescan({ taskId: task, folder, work }: TaskRecord): Promise<GitState | undefined> {
-    if (folder === undefined) return undefined
-    const { path, also = [], keep, after } = folder
-    const checkpoint = uploadedFolderOf(work)?.checkpoint
-    const alsoIfThere = checkpoint === undefined ? also : [...also, checkpoint]
+  async rescan({ taskId: task, folder, work }: TaskRecord): ReturnType<ResultDownloadService['rescan']> {
+    if (folder === undefined) return {}
+    const { path, also = [], named = [], keep, after } = folder
+    const alsoIfThere = [also, named, uploadedFolderOf(work)?.checkpoint ?? []].flat()
     const request = { task, folder: path, also: [], alsoIfThere, keep, after }
-    const { git } = await this.init.client.call('scan', {
+    const { git, privatePaths = [] } = await this.init.client.call('scan', {
       ...request,
       followsEdits: true,
       startsAtOnce: true,
     })
-    return git
+    const all = [...new Set([...named, ...privatePaths])].slice(0, LIMITS.namedPathsMax)
+    return { git, privatePaths: all.length > 0 ? all : undefined }
   }
 
   async addDependencies({ taskId: task }: TaskRecord, ranges: TaskRanges): Promise<void> {

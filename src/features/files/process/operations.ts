@@ -250,7 +250,7 @@ export const FILES_PROCESS_OPERATIONS = {
       uploaded: z.array(z.strictObject({ path: z.string(), ...size })).optional(),
       named: paths.optional(),
       hasStart: z.boolean().optional(),
-      hasEnvFile: z.boolean().optional(),
+      privatePaths: paths.optional(),
       hasCheckpoints: z.boolean().optional(),
       ...warnings,
       after: idRanges.optional(),

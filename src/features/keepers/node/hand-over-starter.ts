@@ -10,6 +10,7 @@ import {
   type Notice,
   notice,
   type PeerId,
+  PROJECT_TOOLS,
   present,
   type Reason,
   serverKeyOf,
@@ -34,7 +35,7 @@ import {
 } from '../../../node/index.ts'
 import { findUsedOptions, requiredFeature } from '../../../node/task-options/index.ts'
 import { isTransientReason } from '../../../placement/index.ts'
-import { kindOfTask, needsTrustedWorker } from '../../../task/index.ts'
+import { commandOf, kindOfTask, listPrivateInputs } from '../../../task/index.ts'
 import type { TaskLookupService } from '../../anywhere/index.ts'
 import { abridgeTaskView } from '../../anywhere/spec.ts'
 import { areNested } from '../../files/index.ts'
@@ -213,7 +214,7 @@ export class HandOverStarter {
     return this.init.host.hooks.one('trustedWorkers')?.() ?? []
   }
 
-  /** The protocol features that a keeper needs. One before version 0.6 would give the task's secrets to any worker. */
+  /** The protocol features that a keeper needs. One before version 0.7 would give private inputs to any worker. */
   private async listNeeds(
     request: RunRequest,
     keepers: readonly KeeperCandidate[],
@@ -222,7 +223,7 @@ export class HandOverStarter {
     const needs = this.requiredFeatures(request)
     const isAtRisk =
       request.on === undefined &&
-      keepers.some(({ isAdmin, record }) => isAdmin && !supportsProtocolFeature(record, 'trusted_workers')) &&
+      keepers.some(({ isAdmin, record }) => isAdmin && !supportsProtocolFeature(record, 'private_inputs')) &&
       registry
         .list()
         .some(({ peer }) => registry.roleOf(peer) === 'worker' && !this.trustedWorkers.includes(peer))
@@ -232,9 +233,10 @@ export class HandOverStarter {
       .one('folders')
       ?.measure({ ...request, names: undefined, tasksBefore: [] })
       .catch(() => undefined)
-    return needsTrustedWorker(request.secrets, measured?.request.folderSeen?.hasEnvFile)
-      ? [...needs, 'trusted_workers']
-      : needs
+    const inputs = listPrivateInputs(commandOf(buildTaskWork(request)), measured?.request.folderSeen)
+    if (inputs.length === 0) return needs
+    const isKnownSince06 = inputs.some((one) => one === 'secrets' || PROJECT_TOOLS.envFiles.test(one))
+    return [...needs, isKnownSince06 ? 'trusted_workers' : 'private_inputs']
   }
 
   private blockerHere(request: RunRequest): string | undefined {

@@ -516,7 +516,8 @@ export type RunRequest = z.infer<typeof runRequestSchema> & {
 
         readonly git?: { commit: string; isDirty: boolean } | undefined
         readonly after?: readonly (readonly [number, number])[] | undefined
-        readonly hasEnvFile?: boolean | undefined
+        readonly named?: readonly string[] | undefined
+        readonly privatePaths?: readonly string[] | undefined
       }
     | undefined
   /** The request before any node has changed it, which is stored with the snapshot. */

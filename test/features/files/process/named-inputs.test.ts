@@ -38,8 +38,22 @@ test.each([
   const { files, named = [], notices } = await upload(mesh, line)
   expect([files, notices]).toEqual([expected, expected[0] && ['files.named_inputs']])
   expect((await upload(mesh, line)).notices).toBeUndefined()
-  // A retry, and a task that follows edits, have only this list.
+  // A task that follows edits has only this list.
   expect((await upload(mesh, 'true', { alsoIfThere: named })).files).toEqual(expected)
+})
+
+test('ignored files that were not asked for are private, also while an earlier task may rewrite one', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { '.gitignore': '*.json\nout\n', 'key.json': 'x', 'requirements.txt': 'numpy' })
+  const run = async (options = {}, files = {}) =>
+    (await mesh.run('attic', (cwd) => write(cwd, files), options)).sent.privatePaths
+  expect(await run({}, { 'out/model': 'x' })).toBeUndefined()
+  expect(await run({ named: ['out'] })).toBeUndefined()
+  expect(await run({ named: ['key.json'] })).toEqual(['key.json'])
+  expect(await run()).toBeUndefined()
+  expect(await run({ named: ['key.json'] }, { 'key.json': 'renewed' })).toEqual(['key.json'])
+  expect(await run()).toEqual(['key.json'])
+  expect(await run({ named: ['key.json'], also: ['key.json'] })).toBeUndefined()
 })
 
 test('a named folder that is too large, or that stays on each machine, is not uploaded in part', async () => {

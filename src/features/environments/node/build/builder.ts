@@ -64,6 +64,7 @@ export class EnvironmentBuilder {
         installer,
         indexes,
         target,
+        site: join(installer.prefix, `lib/python${installed.python}/site-packages`),
         isSamePlatform,
         absent: new Map(),
         withoutGpu: new Map(),

@@ -1,5 +1,6 @@
 /** Makes a conda environment with micromamba: from the same files as at home, or else from the same versions. */
 
+import { restoreCredentials } from '../../core/credentials.ts'
 import { isCondaCpuPin, isCondaFramework, isCondaGpuBuild } from '../../core/gpu-builds.ts'
 import type { CondaPackage } from '../../core/installed.ts'
 import { isDiskFull, summarizeFailure } from '../../core/installer-output.ts'
@@ -7,8 +8,12 @@ import { buildFailure, type Result } from './installer.ts'
 import type { BuildRequest } from './pip-build.ts'
 
 /** @throws CodedError `environment.build_failed` */
-export async function buildConda(request: BuildRequest, packages: readonly CondaPackage[]): Promise<void> {
+export async function buildConda(request: BuildRequest, recorded: readonly CondaPackage[]): Promise<void> {
   const { installer, target, isSamePlatform, withoutGpu } = request
+  const packages = recorded.map((one) => ({
+    ...one,
+    url: one.url && restoreCredentials(one.url, installer.init.variables),
+  }))
   const forCpu = target ? packages.filter((one) => isCondaFramework(one) && !isCondaGpuBuild(one)) : []
   const withGpu =
     forCpu.length > 0 && target?.kind === 'nvidia'
@@ -40,11 +45,7 @@ async function solve(
   all: readonly CondaPackage[],
 ): Promise<Result> {
   const channels = new Set(all.flatMap(({ url }) => url?.replace(/\/[^/]+\/[^/]+$/, '') ?? []))
-  const options = [
-    '--override-channels',
-    '--channel-priority=flexible',
-    ...[...channels].flatMap((url) => ['--channel', url]),
-  ]
+  const options = ['--override-channels', '--channel-priority=flexible']
   const pinned = packages.filter(({ name, role }) => role !== undefined || name === 'python')
   const left: CondaPackage[] = []
   for (;;) {
@@ -52,7 +53,12 @@ async function solve(
       ...pinned.filter((one) => !left.includes(one)).map(({ name, version }) => `${name}==${version}`),
       ...forGpu.map(({ name, version }) => `${name}==${version}=*cuda*`),
     ]
-    const result = await installer.createConda([...options, '--file', installer.writeList(specs)], {
+    // The address of a channel may have a token, so it is no argument.
+    const file = installer.writeList(
+      [JSON.stringify({ channels: [...channels], dependencies: specs })],
+      'yml',
+    )
+    const result = await installer.createConda([...options, '--file', file], {
       ...(target?.cuda && { CONDA_OVERRIDE_CUDA: target.cuda }),
     })
     const names = Array.from(result.output.matchAll(/^\s*[├└]─ (\S+) .*does not exist/gm), ([, name]) => name)

@@ -4,10 +4,9 @@ import { randomUUID } from 'node:crypto'
 import { addAbortListener } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { CodedError, type ExecutionId, LIMITS } from '../../../../base/index.ts'
+import { CodedError, dropCredentials, type ExecutionId, LIMITS } from '../../../../base/index.ts'
 import { type ExecutionSpec, NO_DEADLINE } from '../../../../exec/index.ts'
 import type { Executor } from '../../../../node/index.ts'
-import { dropCredentials } from '../../core/credentials.ts'
 import { summarizeFailure } from '../../core/installer-output.ts'
 import type { BuildPlace } from '../store.ts'
 
@@ -68,10 +67,10 @@ export class Installer {
   }
 
   /** The list lies where a guest's build can only read it. @returns its path. */
-  writeList(lines: readonly string[]): string {
+  writeList(lines: readonly string[], extension = 'txt'): string {
     const folder = join(this.init.folder, '../lists')
     mkdirSync(folder, { recursive: true })
-    const path = join(folder, `${++this.lists}.txt`)
+    const path = join(folder, `${++this.lists}.${extension}`)
     writeFileSync(path, `${lines.join('\n')}\n`)
     return path
   }

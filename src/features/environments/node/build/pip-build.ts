@@ -1,5 +1,6 @@
 /** Installs the recorded packages with uv. Dependencies are not checked, because many environments at home contradict their own. */
 
+import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { PythonEnvironment } from '../../../../base/index.ts'
 import { restoreCredentials } from '../../core/credentials.ts'
@@ -12,7 +13,7 @@ import {
   listMissingExtras,
   readBuildTag,
 } from '../../core/gpu-builds.ts'
-import { formatRequirement, type Package } from '../../core/installed.ts'
+import { formatRequirement, normalizeName, type Package } from '../../core/installed.ts'
 import {
   findFailedPackage,
   isDiskFull,
@@ -20,6 +21,7 @@ import {
   listPackagesIn,
   summarizeFailure,
 } from '../../core/installer-output.ts'
+import { readDigest } from '../home/installed-files.ts'
 import { buildFailure, type Installer, type Result } from './installer.ts'
 
 /** What an environment lacks, with the cause for each package. */
@@ -32,12 +34,16 @@ export interface BuildRequest extends Shortfalls {
   readonly installer: Installer
   readonly indexes: NonNullable<PythonEnvironment['indexes']>
   readonly target: GpuTarget | undefined
+  /** The `site-packages` of the build. */
+  readonly site: string
   /** Home has this machine's system and kind of processor. */
   readonly isSamePlatform: boolean
 }
 
 /** Such an index has one kind of build, and old versions of many other packages. */
 const TORCH_INDEX = /\/whl\/(nightly\/|test\/)?(cpu|cu\d+|rocm[\d.]+)\/?$/
+
+const REPLACED = 'the file at its URL is not the one that you have installed; install it again'
 
 export class PipBuild {
   private readonly request: BuildRequest
@@ -64,6 +70,7 @@ export class PipBuild {
     for (const name of overlapping)
       for (const one of await this.installMost(rest.filter((other) => other.name === name)))
         await this.installAlone(one)
+    await this.removeOtherBuilds(packages)
     if (!isSamePlatform) {
       const result = await this.resolve(await this.listInstalled(), [])
       if (!result.isOk) absent.set('the dependencies for Linux', summarizeFailure(result.output))
@@ -71,6 +78,27 @@ export class PipBuild {
     for (const extra of target ? listMissingExtras(packages) : []) {
       const cause = target?.kind === 'nvidia' ? await this.addExtra(extra) : 'it is no build for ROCm'
       if (cause !== undefined) withoutGpu.set(extra.name.replace(/\[.*/, ''), cause)
+    }
+  }
+
+  /** A wheel at a URL may have been replaced since its installation at home. uv records no hash that would show this before the download. */
+  private async removeOtherBuilds(packages: readonly Package[]): Promise<void> {
+    const { installer, site, absent } = this.request
+    for (const { name, url = '', digest } of packages) {
+      if (digest === undefined || !/^[^?#]*\.whl([?#]|$)/.test(url) || absent.has(name)) continue
+      const info = (await readdir(site)).find(
+        (one) => one.endsWith('.dist-info') && normalizeName(one.replace(/-.*/, '')) === name,
+      )
+      if (info === undefined || (await readDigest(join(site, info))) === digest) continue
+      const result = await installer.uv([
+        'pip',
+        'uninstall',
+        '--python',
+        join(installer.prefix, 'bin/python'),
+        name,
+      ])
+      if (!result.isOk) throw buildFailure(result)
+      absent.set(name, REPLACED)
     }
   }
 
@@ -104,7 +132,10 @@ export class PipBuild {
       !result.isOk &&
       !(mayHelp && (await this.pip([one], [...options, '--no-build-isolation'], true)).isOk)
     )
-      this.request.absent.set(one.name, summarizeFailure(result.output))
+      this.request.absent.set(
+        one.name,
+        /Hash mismatch/.test(result.output) ? REPLACED : summarizeFailure(result.output),
+      )
   }
 
   private async installSameTorch(family: readonly Package[]): Promise<boolean> {
@@ -175,9 +206,10 @@ export class PipBuild {
     const listUrls = (kind: string, separator = ' '): string =>
       indexes
         .filter((one) => one.kind === kind && (asksTorchIndex || !TORCH_INDEX.test(one.url)))
-        .map(
-          ({ url, name }) => `${name ? `${name}=` : ''}${restoreCredentials(url, installer.init.variables)}`,
-        )
+        .map(({ url, name }) => {
+          const whole = restoreCredentials(url, installer.init.variables)
+          return `${name ? `${name}=` : ''}${kind === 'links' ? whole.replaceAll(',', '%2C') : whole}`
+        })
         .join(separator)
     const given = {
       UV_DEFAULT_INDEX: listUrls('default'),
@@ -194,6 +226,8 @@ export class PipBuild {
         join(installer.prefix, 'bin/python'),
         '--requirements',
         list,
+        // Its cache may have another build under the same name.
+        ...(packages.some(({ digest }) => digest !== undefined) ? ['--refresh'] : []),
         ...options,
       ],
       Object.fromEntries(Object.entries(given).filter(([, value]) => value !== '')),

@@ -14,6 +14,8 @@ export const readIfExists = (path: string): Promise<string> =>
     throw cause
   })
 
+const DIGEST_CHARS = 16
+
 const splitLines = (text: string): string[] => text.split(/\r?\n/).filter(Boolean)
 
 /** The paths are relative to `site-packages`. */
@@ -33,6 +35,14 @@ export async function listInstalledFiles(info: string): Promise<string[]> {
   return splitLines(await readFile(join(info, 'installed-files.txt'), 'utf8')).map((path) =>
     resolve(info, path),
   )
+}
+
+/** Tells two builds of a package apart. Scripts, bytecode and metadata are left out, because each installer writes its own. */
+export async function readDigest(info: string): Promise<string> {
+  const files = parseRecord(await readIfExists(join(info, 'RECORD'))).flatMap(({ path, hash }) =>
+    /^\.\.\/|\.pyc$|^[^/]+\.dist-info\//.test(path) ? [] : `${path} ${hash}`,
+  )
+  return createHash('sha256').update(files.sort().join('\n')).digest('hex').slice(0, DIGEST_CHARS)
 }
 
 /** A Python file as its package has installed it. */

@@ -6,8 +6,7 @@ import { homedir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { z } from 'zod'
-import { CodedError, checkLimit, LIMITS } from '../../../../base/index.ts'
-import { dropCredentials } from '../../core/credentials.ts'
+import { CodedError, checkLimit, dropCredentials, isPrivateUrl, LIMITS } from '../../../../base/index.ts'
 import {
   type CondaPackage,
   type Installed,
@@ -15,7 +14,7 @@ import {
   normalizeName,
   type Package,
 } from '../../core/installed.ts'
-import { type Module, readIfExists, readModules } from './installed-files.ts'
+import { type Module, readDigest, readIfExists, readModules } from './installed-files.ts'
 
 /** A package that came from a folder or file of this machine. */
 export interface LocalPackage {
@@ -30,6 +29,8 @@ export interface LocalPackage {
 export interface HomeEnvironment {
   readonly installed: Installed
   readonly local: readonly LocalPackage[]
+  /** The packages whose address is private. */
+  readonly privateNames: readonly string[]
   /** Those of the packages in its own `site-packages`. */
   readonly modules: ReadonlyMap<string, Module>
   /** Its `site-packages` comes first. These change with every installation. */
@@ -43,6 +44,7 @@ const directUrlSchema = z.object({
   url: z.string(),
   subdirectory: z.string().optional(),
   vcs_info: z.object({ vcs: z.string(), commit_id: z.string() }).optional(),
+  archive_info: z.object({ hashes: z.object({ sha256: z.string().optional() }).optional() }).optional(),
   dir_info: z.object({ editable: z.boolean().optional() }).optional(),
 })
 
@@ -56,10 +58,15 @@ const condaRecordSchema = z.object({
   files: z.array(z.string()).default([]),
 })
 
-/** @param linkFolders those of `--find-links`. @throws the errors of `node:fs` and of JSON, and CodedError `limit.exceeded` */
+/**
+ * @param linkFolders those of `--find-links`.
+ * @param hasIndexes whether packages may come from another index than PyPI, which alone never replaces a file.
+ * @throws the errors of `node:fs` and of JSON, and CodedError `limit.exceeded`
+ */
 export async function readInstalled(
   prefix: string,
   linkFolders: readonly string[],
+  hasIndexes: boolean,
 ): Promise<HomeEnvironment> {
   const config = await readIfExists(join(prefix, 'pyvenv.cfg'))
   const python = await findPythonVersion(prefix, config)
@@ -82,7 +89,8 @@ export async function readInstalled(
       const one = await readPackage({ name, version }, info, archives)
       if ('source' in one) local.set(name, one)
       else {
-        packages.set(name, one)
+        const isFixed = one.url === undefined ? !hasIndexes : /^\w+\+/.test(one.url)
+        packages.set(name, isFixed ? one : { ...one, digest: await readDigest(info) })
         if (site === sites[0]) infos.set(name, info)
       }
     }
@@ -97,15 +105,21 @@ export async function readInstalled(
     installed: {
       python,
       platform,
-      packages: [...packages.values()],
-      conda: conda?.packages,
+      packages: [...packages.values()].map(dropLogin),
+      conda: conda?.packages.map(dropLogin),
       overlapping: overlapping.length > 0 ? overlapping : undefined,
     },
     local: [...local.values()],
+    privateNames: [...packages.values(), ...(conda?.packages ?? [])].flatMap(({ name, url }) =>
+      url && isPrivateUrl(url) ? name : [],
+    ),
     modules,
     folders: [toSite(prefix), ...sites, ...(meta ? [meta] : []), ...linkFolders, prefix],
   }
 }
+
+const dropLogin = <One extends Pick<Package, 'url'>>(one: One): One =>
+  one.url === undefined ? one : { ...one, url: dropCredentials(one.url) }
 
 async function readPackage(
   { name, version }: Package,
@@ -154,9 +168,12 @@ async function findPythonVersion(prefix: string, config: string): Promise<string
   return found.name.slice('python'.length)
 }
 
-function formatUrl({ url, vcs_info, subdirectory }: z.output<typeof directUrlSchema>): string {
+/** uv checks the hash that pip has recorded. */
+function formatUrl({ url, vcs_info, archive_info, subdirectory }: z.output<typeof directUrlSchema>): string {
   const place = vcs_info ? `${vcs_info.vcs}+${url}@${vcs_info.commit_id}` : url
-  return dropCredentials(place) + (subdirectory ? `#subdirectory=${subdirectory}` : '')
+  const sha256 = archive_info?.hashes?.sha256
+  const fragment = subdirectory ? `#subdirectory=${subdirectory}` : sha256 && `#sha256=${sha256}`
+  return fragment ? place.replace(/#.*/, '') + fragment : place
 }
 
 /** @returns the packages, and the metadata folders of Python that belong to them. */
@@ -171,7 +188,7 @@ async function readConda(meta: string): Promise<{ packages: CondaPackage[]; info
     const own = files.flatMap((path) => /^.*site-packages\/[^/]+\.(?:dist|egg)-info/.exec(path)?.[0] ?? [])
     for (const path of own) infos.add(join(meta, '..', path))
     for (const spec of depends) needed.add(spec.replace(/[ [<>=].*/, ''))
-    const link = url?.startsWith('http') ? `${dropCredentials(url)}#${md5 ?? ''}` : undefined
+    const link = url?.startsWith('http') ? `${url}#${md5 ?? ''}` : undefined
     packages.push({ name, version, build, url: link, role: own.length > 0 ? 'python' : undefined })
   }
   return { packages: packages.map((one) => (needed.has(one.name) ? one : { ...one, role: 'root' })), infos }

@@ -3,10 +3,11 @@
  * consists of a few files that name its sources.
  */
 
+import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { basename, dirname, join, relative, resolve } from 'node:path'
-import { checkLimit, formatSize, LIMITS } from '../../../../base/index.ts'
+import { checkLimit, formatSize, hasPrivateUrl, LIMITS } from '../../../../base/index.ts'
 import { type LocalPackages, PLACEHOLDERS } from '../../core/installed.ts'
 import { pack } from '../packing.ts'
 import { listInstalledFiles, readEggLink, readIfExists } from './installed-files.ts'
@@ -33,12 +34,13 @@ const toLatin1 = (text: string): string => Buffer.from(text).toString('latin1')
 const readPin = (eggInfo: string): string =>
   /-(\d[\w.]*?)(-|\.egg)/.exec(basename(eggInfo))?.[1]?.replace(/^/, '==') ?? ''
 
-/** @param folder the uploaded one. */
+/** @param folder the uploaded one. @returns also the packages whose files have a credential, or are ignored by git. */
 export async function readLocalPackages(
   { local, folders: [site = ''] }: HomeEnvironment,
   folder: string | undefined,
-): Promise<LocalPackages> {
+): Promise<LocalPackages & { privateNames: string[] }> {
   const all: LocalPackages = { files: [], sources: [], absent: [] }
+  const privateNames: string[] = []
   const loose = (await listLoosePaths(site)).filter(
     (path) => !local.some(({ source }) => isBelow(path, source)),
   )
@@ -61,6 +63,7 @@ export async function readLocalPackages(
     const files = await read().catch(() => undefined)
     const fits =
       files && Buffer.byteLength(pack([all.files, files]), 'base64') <= LIMITS.uploadedPackagesBytesMax
+    if (fits && (await hasPrivateFile(files, source))) privateNames.push(name)
     if (fits) all.files.push(...files)
     else if (unknown.some((one) => one.source === source))
       all.absent.push(
@@ -77,7 +80,19 @@ export async function readLocalPackages(
         `${name} (${source} is outside the uploaded folder, and is compiled or larger than ${formatSize(LIMITS.uploadedPackagesBytesMax)})`,
       )
   }
-  return all
+  return { ...all, privateNames }
+}
+
+async function hasPrivateFile(files: Files, source: string): Promise<boolean> {
+  if (files.some(([path, text]) => path.includes('-info/') && hasPrivateUrl(text))) return true
+  const sources = files.flatMap(([path]) => /^src\/[^/]+\/(.*)/s.exec(path)?.[1] ?? [])
+  if (sources.length === 0) return false
+  // It exits with 0 if it ignores a path. Without a repository or without git, none is ignored.
+  return await new Promise((done) =>
+    execFile('git', ['check-ignore', '--stdin', '-z'], { cwd: source }, (error) => done(error === null))
+      .stdin?.on('error', () => undefined)
+      .end(sources.join('\0')),
+  )
 }
 
 /** `setup.py develop`, `conda develop` and users write a path into a `.pth` file that no package lists. */

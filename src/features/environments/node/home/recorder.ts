@@ -1,13 +1,22 @@
 /** Adds to a task's environment what is installed in it now. */
 
 import { statSync } from 'node:fs'
-import { CodedError, describeFileError, LIMITS, type PythonEnvironment } from '../../../../base/index.ts'
+import {
+  CodedError,
+  describeFileError,
+  isPrivateUrl,
+  LIMITS,
+  type PythonEnvironment,
+} from '../../../../base/index.ts'
 import { pack } from '../packing.ts'
+import { hideIndexSecrets, hidePackageSecrets, type UrlSecrets } from '../url-secrets.ts'
 import { readEdits } from './installed-files.ts'
 import { type HomeEnvironment, readInstalled } from './read-installed.ts'
 import { listExtensions, readLocalPackages } from './read-local.ts'
 
-type Recorded = Pick<PythonEnvironment, 'packages' | 'local'>
+interface Recorded extends Pick<PythonEnvironment, 'packages' | 'local'> {
+  readonly privateNames: readonly string[]
+}
 
 interface Reading {
   readonly home: HomeEnvironment
@@ -32,19 +41,37 @@ export class EnvironmentRecorder {
     this.readUnixMs = readUnixMs
   }
 
-  /** @param folder the uploaded one. @throws CodedError `environment.unreadable`, `limit.exceeded` */
-  async record(environment: PythonEnvironment, folder: string | undefined): Promise<PythonEnvironment> {
-    const { prefix, linkFolders = [] } = environment
+  /**
+   * @param folder the uploaded one. @param secrets takes what the record has left out of its URLs.
+   * @throws CodedError `environment.unreadable`, `limit.exceeded`
+   */
+  async record(
+    environment: PythonEnvironment,
+    folder: string | undefined,
+    secrets: UrlSecrets = new Map(),
+  ): Promise<PythonEnvironment> {
+    const { prefix, indexes = [], linkFolders = [] } = environment
     if (prefix === undefined) return environment
     try {
-      const { home, recorded } = await this.read(prefix, linkFolders, folder)
+      const { home, recorded } = await this.read(prefix, linkFolders, indexes.length > 0, folder)
       // These change without an installation.
       const edits = await readEdits(home.folders[0] ?? '', home.modules)
       const extensions = folder === undefined ? [] : await listExtensions(home, folder)
+      const installed = hidePackageSecrets(home.installed, secrets)
+      const privateParts = [
+        ...indexes.flatMap(({ url, isPrivate = isPrivateUrl(url) }) =>
+          isPrivate ? `the index at ${/\/\/(?:[^/]*@)?([^/?#]*)/.exec(url)?.[1]}` : [],
+        ),
+        ...home.privateNames.map((name) => `the address of ${name}`),
+        ...recorded.privateNames.map((name) => `the files of ${name}`),
+        ...extensions,
+      ].slice(0, LIMITS.namedPathsMax)
       return {
         ...environment,
-        ...recorded,
-        ...(edits && { packages: pack({ ...home.installed, edits }) }),
+        indexes: environment.indexes && hideIndexSecrets(indexes, secrets),
+        packages: edits ? pack({ ...installed, edits }) : recorded.packages,
+        local: recorded.local,
+        privateParts: privateParts.length > 0 ? privateParts : undefined,
         extensions: extensions.length > 0 ? extensions : undefined,
       }
     } catch (cause) {
@@ -60,16 +87,21 @@ export class EnvironmentRecorder {
   private async read(
     prefix: string,
     linkFolders: readonly string[],
+    hasIndexes: boolean,
     folder: string | undefined,
   ): Promise<{ home: HomeEnvironment; recorded: Recorded }> {
-    const [key, beganUnixMs] = [[prefix, folder, ...linkFolders].join('\0'), this.readUnixMs()]
+    const [key, beganUnixMs] = [[prefix, folder, hasIndexes, ...linkFolders].join('\0'), this.readUnixMs()]
     const known = this.readings.get(key)
     const isCurrent = known !== undefined && known.stamp === readStamp(known.home)
     if (isCurrent && known.recorded) return { home: known.home, recorded: known.recorded }
-    const home = isCurrent ? known.home : await readInstalled(prefix, linkFolders)
-    const local = await readLocalPackages(home, folder)
+    const home = isCurrent ? known.home : await readInstalled(prefix, linkFolders, hasIndexes)
+    const { privateNames, ...local } = await readLocalPackages(home, folder)
     const hasLocal = local.files.length + local.sources.length + local.absent.length > 0
-    const recorded = { packages: pack(home.installed), local: hasLocal ? pack(local) : undefined }
+    const recorded = {
+      packages: pack(hidePackageSecrets(home.installed, new Map())),
+      local: hasLocal ? pack(local) : undefined,
+      privateNames,
+    }
     const hasSources = local.absent.length > 0 || local.files.some(([path]) => path.startsWith('src/'))
     const stamp = readStamp(home)
     if (this.readings.size >= LIMITS.rememberedEnvironmentsMax) this.readings.clear()

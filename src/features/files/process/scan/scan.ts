@@ -64,7 +64,10 @@ export function scanFolder(
   folder: string,
   also: readonly string[],
   options: ScanOptions = {},
-): { entries: Entry[]; leftOut: LeftOutPath[] } & Pick<FolderScan, 'newlyIgnored' | 'linkedRepositories'> {
+): { entries: Entry[]; leftOut: LeftOutPath[] } & Pick<
+  FolderScan,
+  'newlyIgnored' | 'linkedRepositories' | 'generated' | 'ignoredResults'
+> {
   const { alsoIfThere = [], git } = options
   const walk = new FolderScan(folder, options)
   const lines = [
@@ -86,6 +89,8 @@ export function scanFolder(
     leftOut: [...above, ...optional, ...walk.leftOut.list(folder)],
     newlyIgnored: walk.newlyIgnored,
     linkedRepositories: walk.linkedRepositories,
+    generated: walk.generated,
+    ignoredResults: walk.ignoredResults,
   }
 }
 
@@ -109,6 +114,9 @@ interface Within {
 class FolderScan {
   readonly entries: Entry[] = []
   readonly newlyIgnored: string[] = []
+  /** The ignored files that are uploaded for their name, and those that are uploaded as earlier results. */
+  readonly generated: string[] = []
+  readonly ignoredResults: string[] = []
   /** The repositories that `readLinkedRepository` has to read. */
   readonly linkedRepositories: string[] = []
   readonly leftOut = new ExcludedPathCollector()
@@ -168,7 +176,7 @@ class FolderScan {
       return
     }
     const root = within?.root ?? path
-    const isTracked = this.isTracked(path, reason) || (!isFolder && !within && isGeneratedInput(name, reason))
+    const isTracked = this.isTracked(path, reason)
     const named = isIgnoredByGit(reason) ? this.options.named : undefined
     const mayBeResult = reason.because === 'ignored' && this.results.mayHave(path)
     const isAsked = reason.because === 'ignored' ? rules.leadsToMore(name) : rules.isSpelledOut(name, true)
@@ -180,13 +188,14 @@ class FolderScan {
       (isTracked || mayBeResult || isAsked || named?.mayHave(path))
     )
       this.enter(path, rules, { reason, root })
-    else if (
-      !isFolder &&
-      (isTracked ||
-        (mayBeResult && this.results.take(path, root, reason, lstatSync(path))) ||
-        named?.take(path))
-    )
+    else if (!isFolder && isTracked) this.addLeaf(path, found)
+    else if (!isFolder && !within && isGeneratedInput(name, reason)) {
+      this.generated.push(path)
       this.addLeaf(path, found)
+    } else if (!isFolder && mayBeResult && this.results.take(path, root, reason, lstatSync(path))) {
+      this.ignoredResults.push(path)
+      this.addLeaf(path, found)
+    } else if (!isFolder && named?.take(path)) this.addLeaf(path, found)
     else {
       const has = (name: string): boolean => isFolder && !isKept && existsSync(`${path}/${name}`)
       const isEnvironment = has('pyvenv.cfg') || has('conda-meta')

@@ -37,8 +37,10 @@ export async function receiveSnapshot(
   const newest = store.newest.find(hashedName(folder))
   const listed = newest && Buffer.concat([newest.manifest, encode(newest.about?.folderTimes ?? [])])
   using transfer = await IncomingTreeTransfer.open(from, running, new Greeting(undefined, {}, listed))
-  const { placed, about: { submitted, keep, git, blobs, newer = [], folderTimes, topMode } = {} } =
-    transfer.told
+  const {
+    placed,
+    about: { submitted, keep, git, blobs, newer = [], folderTimes, topMode, privatePaths } = {},
+  } = transfer.told
   if (submitted === undefined) throw malformedTransferError('a snapshot without its place among the others')
   using _held = store.hold(placed.entries)
   const staging = new DownloadStagingArea(folder, 'snapshot')
@@ -79,7 +81,7 @@ export async function receiveSnapshot(
   const tree = store.keepSnapshot(task, {
     folder,
     entries,
-    about: { keep, git, blobs, newer, folderTimes, topMode },
+    about: { keep, git, blobs, newer, folderTimes, topMode, privatePaths },
     snapshot,
     deleted: [],
   })

@@ -1,5 +1,5 @@
 import { existsSync, lstatSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, relative, resolve } from 'node:path'
 import {
   CodedError,
   formatFirstFew,
@@ -46,6 +46,7 @@ import { readGitView } from '../scan/git-view.ts'
 import { readLinkedRepository } from '../scan/linked-repository.ts'
 import { usesMtimeBasedBuilds } from '../scan/mtime-builds.ts'
 import { NamedInputs } from '../scan/named-inputs.ts'
+import { findPrivatePaths, type NamedInput, updateNamedInputs } from '../scan/private-paths.ts'
 import { scanFolder } from '../scan/scan.ts'
 import { hashedName } from '../transfer/blocks.ts'
 import type { StoredFileTree } from '../tree-manifests.ts'
@@ -108,14 +109,35 @@ export class Snapshots {
           ...(await readLinkedRepository(folder, link, request.isDryRun ? undefined : store)),
         ])
       using _held = store.hold(entries)
+      const open = this.filterOpenTasks(previous?.snapshot.open ?? [], request)
+      const namedInputs = updateNamedInputs(
+        folder,
+        previous?.snapshot.namedInputs ?? [],
+        Array.from(named.used, (path): NamedInput => [path, task]),
+      )
+      const privatePaths = findPrivatePaths({
+        ...found,
+        folder,
+        named: namedInputs,
+        tasks: [task, ...open.map(([id]) => id)],
+        isAsked: (path) =>
+          [...also, ...(alsoIfThere ?? [])].some((one) =>
+            isAtOrBelow(path, relative(folder, resolve(folder, one))),
+          ),
+      })
       if (request.isDryRun)
-        return { ...summarize({ entries }, request), uploaded: listUploads(entries), leftOut: found.leftOut }
+        return {
+          ...summarize({ entries, about: { privatePaths } }, request),
+          uploaded: listUploads(entries),
+          leftOut: found.leftOut,
+        }
       const tree = await this.take(
         { ...request, keep, alsoIfThere: [...(alsoIfThere ?? []), ...named.used] },
         previous,
         entries,
         placed,
         state,
+        { open, namedInputs, privatePaths },
       )
       const isNew = this.recordLeftOut(folder, found, [
         ...mark('used', named.used),
@@ -282,6 +304,11 @@ export class Snapshots {
     entries: Entry[],
     placed: PlacedResultsByPath,
     state: GitAnswer['state'],
+    {
+      open,
+      namedInputs,
+      privatePaths,
+    }: { open: OpenTasks; namedInputs: NamedInput[]; privatePaths: string[] },
   ): Promise<Snapshot> {
     const { store } = this
     const { task, folder, keep = [], also, alsoIfThere = [] } = request
@@ -289,7 +316,6 @@ export class Snapshots {
     const scanned = encodeManifest(entries)
     const isSame = last !== undefined && Buffer.compare(last.manifest, scanned) === 0
     const order = nextOrder(Date.now(), last?.snapshot.order)
-    const open = this.filterOpenTasks(last?.snapshot.open ?? [], request)
     const isResult = (path: string, result = placed.get(path)): boolean =>
       result !== undefined &&
       isUneditedResult(
@@ -319,6 +345,7 @@ export class Snapshots {
       pinned: [],
       also: [...also, ...alsoIfThere],
       open: [...open, [task, order]],
+      ...(namedInputs.length > 0 && { namedInputs }),
       ...((last?.snapshot.backdated ||
         usesMtimeBasedBuilds(folder, entries, submittedAtMs(last?.snapshot.order ?? 0))) && {
         backdated: [...placed].flatMap(([path, result]): [string, number][] => {
@@ -336,6 +363,7 @@ export class Snapshots {
     const about = {
       keep: [...keep],
       git,
+      ...(privatePaths.length > 0 && { privatePaths }),
       ...(git &&
         serverCommits && {
           blobs: await listGitBlobs(folder, entries, serverCommits, (one) => store.content.find(one)),
@@ -524,6 +552,9 @@ function summarize(
 ): ScanSummary {
   const live = new Set(snapshot?.live)
   const decomposed = entries.filter(({ path }) => DECOMPOSED.test(path) && path !== path.normalize('NFC'))
+  // The snapshots of version 0.6 list no private paths.
+  const envFiles = pathsOf(entries.filter((one) => isFile(one) && PROJECT_TOOLS.envFiles.test(one.path)))
+  const privatePaths = [...envFiles, ...(about?.privatePaths ?? [])].slice(0, LIMITS.namedPathsMax)
   const hasCheckpoints = entries.some((one) => isFile(one) && checkpoint && isAtOrBelow(one.path, checkpoint))
   return {
     ...sizeOf(entries.filter((entry) => !isOptional(entry))),
@@ -533,7 +564,7 @@ function summarize(
     ...toWarnings([...notices, ...notice('files.decomposed', { paths: decomposed.map(({ path }) => path) })]),
     ...(live.size > 0 && { unsaved: sizeOf(entries.filter(({ path }) => live.has(path))) }),
     ...(hasCheckpoints && { hasCheckpoints }),
-    ...(entries.some((one) => isFile(one) && PROJECT_TOOLS.envFiles.test(one.path)) && { hasEnvFile: true }),
+    ...(privatePaths.length > 0 && { privatePaths }),
     ...(start !== undefined && { hasStart: entries.some(({ path }) => path === start) }),
   }
 }

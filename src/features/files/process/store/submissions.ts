@@ -56,10 +56,10 @@ export class SubmissionLog {
     )
     const difference = last && encodeDelta(manifest, this.basisOf(last.base).checksums)
     const isSmall = difference !== undefined && difference.length <= DIFFERENCE_SHARE_MAX * manifest.length
-    const { keep, git, topMode } = about ?? {}
+    const { keep, git, topMode, privatePaths } = about ?? {}
     const { after = [], also = [], isRepeat } = snapshot ?? {}
     const body = encode({
-      about: { keep, git, topMode },
+      about: { keep, git, topMode, privatePaths },
       after,
       also,
       isRepeat,

@@ -119,6 +119,8 @@ export const submissionOrderSchema = z.object({
   isRepeat: z.boolean().optional(),
   /** The paths of `--with` and `--checkpoint`. */
   also: paths,
+  /** The ignored paths that commands of this folder have named, each with the last such task. Absent before version 0.7. */
+  namedInputs: z.array(z.tuple([path, id])).optional(),
   /** The id of the last result that had been downloaded from a keeper when the snapshot was taken. */
   downloaded: id.optional(),
 })
@@ -178,6 +180,8 @@ export const treeMetadataSchema = z.object({
   keep: z.array(path).max(LIMITS.keptPathsMax).optional(),
   git: gitStateSchema.optional(),
   newer: paths.optional(),
+  /** For an uploaded folder: a few of the paths that only a trusted worker may get. Absent before version 0.7. */
+  privatePaths: z.array(path).max(LIMITS.namedPathsMax).optional(),
   /** For the folder of a server: what git knows of its files. Absent before version 0.6. */
   blobs: z.array(gitBlobSchema).max(LIMITS.folderEntriesMax).optional(),
   /** For an uploaded folder and for results: the modification times of folders. Absent before version 0.4. */

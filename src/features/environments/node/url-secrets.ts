@@ -1,0 +1,57 @@
+/** Moves what may be a token from the URLs of an environment into secrets of its task (ADR 0139). The worker puts it back. */
+
+import { listUrlVariables, type PythonEnvironment, replaceUrlSecrets } from '../../../base/index.ts'
+import type { RunRequest } from '../../../node/control/index.ts'
+import type { Installed } from '../core/installed.ts'
+import { hashOf } from './store.ts'
+
+/** The values by the names of their variables. */
+export type UrlSecrets = Map<string, string>
+type Indexes = NonNullable<PythonEnvironment['indexes']>
+
+/** Installers get the variables that begin with `UV_`. */
+const PREFIX = 'UV_POPULI_URL_'
+
+/** The name depends on the value, so that another URL gives another build. */
+function hide<One extends { readonly url?: string | undefined }>(one: One, secrets: UrlSecrets): One {
+  const toVariable = (value: string): string => {
+    const name = PREFIX + hashOf(value).toUpperCase()
+    secrets.set(name, value)
+    return `\${${name}}`
+  }
+  return one.url === undefined ? one : { ...one, url: replaceUrlSecrets(one.url, toVariable) }
+}
+
+export const hideIndexSecrets = (indexes: Indexes, secrets: UrlSecrets): Indexes =>
+  indexes.map((one) => hide(one, secrets))
+
+export const hidePackageSecrets = (installed: Installed, secrets: UrlSecrets): Installed => ({
+  ...installed,
+  packages: installed.packages.map((one) => hide(one, secrets)),
+  conda: installed.conda?.map((one) => hide(one, secrets)),
+})
+
+/**
+ * Replaces those that a retry has from its first task. The indexes of a retry may have their variables already.
+ * @param hidden the names of the stored secrets that the record has just got.
+ */
+export function withUrlSecrets(request: RunRequest, hidden: Iterable<string>): RunRequest {
+  const { environment, demand } = request
+  const ofIndexes = environment?.indexes?.flatMap(({ url }) => listUrlVariables(url)) ?? []
+  const names = [...hidden, ...ofIndexes.filter((name) => name.startsWith(PREFIX))]
+  const before = Object.entries(request.secrets ?? {})
+  const secrets = [
+    ...before.filter(([name]) => !name.startsWith(PREFIX)),
+    ...names.map((name) => [name, 'store']),
+  ]
+  const { url_variables: had, ...others } = demand?.resources?.extra ?? {}
+  // A worker of version 0.6 would find nothing at such an index, and take PyPI's package of the same name.
+  const isNeeded = names.length + ofIndexes.length > 0
+  if (!isNeeded && had === undefined) return request
+  const extra = { ...others, ...(isNeeded && { url_variables: true }) }
+  return {
+    ...request,
+    secrets: secrets.length > 0 ? Object.fromEntries(secrets) : undefined,
+    demand: { ...demand, resources: { ...demand?.resources, extra } },
+  }
+}
