@@ -24,4 +24,4 @@ export {
   type TransferSource,
 } from './operations.ts'
 export { warnAboutExpiringFiles } from './store/displaced-files.ts'
-export { type GitState, helloForNewTree } from './transfer/wire.ts'
+export { helloForNewTree } from './transfer/wire.ts'
