@@ -99,7 +99,8 @@ export class AttemptResultHandler {
     if (isOutdated && !recorder.record.cancelRequested && mayStartNewAttempt(recorder.record, outcome))
       return this.placeAgain(outcome, 'its folder has changed before it arrived')
     if (this.triesAnotherMachine(outcome)) return
-    recorder.update({ outcome })
+    const { cancelledBy = outcome.cancelledBy } = recorder.record
+    recorder.update({ outcome, ...(cancelledBy && { cancelledBy }) })
     const { cause, error, exitCode } = outcome
     const unproven = outcome.quiet ? undefined : error
     if (cause === 'cancelled') return recorder.cancelled(outcome.isCancelledHere ? error : unproven, agoMs)

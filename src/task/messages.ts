@@ -14,6 +14,7 @@ import {
   encode,
   type LeaseId,
   LIMITS,
+  type NodeId,
   validateDecoded,
 } from '../base/index.ts'
 import { leaseStartSchema } from './lease-start.ts'
@@ -239,6 +240,12 @@ export const executionOutcomeSchema = z.object({
   errorCode: z.string().max(LIMITS.idBytesMax).optional(),
   /** Set if an admin cancelled the task directly on its worker, without the submitter knowing. Not in the legacy contract. */
   isCancelledHere: z.literal(true).optional(),
+  /** Additive: the machine from which that cancel came, unless the task was typed there. */
+  cancelledBy: z
+    .string()
+    .max(LIMITS.idBytesMax)
+    .transform((name) => name as NodeId)
+    .optional(),
   /** Additive: the command was stopped because the owner of the worker uses its GPU. */
   isYielded: z.literal(true).optional(),
   /** Additive: somebody has worked inside the task, through a terminal, a connection, or any `exec` if it only waits. */

@@ -14,7 +14,7 @@ export type WorkerEvent =
   | { readonly type: 'entered' }
   /** The lease could not be renewed at the authority. The execution will be stopped unless the submitter binds the attempt. */
   | { readonly type: 'unrenewed' }
-  | { readonly type: 'stop'; readonly cause: StopCause }
+  | { readonly type: 'stop'; readonly cause: StopCause; readonly by?: Outcome['cancelledBy'] }
   /** A cancel that lets the command save its work first. */
   | { readonly type: 'interrupt' }
   | { readonly type: 'ended'; readonly outcome: Outcome; readonly agoMs?: number | undefined }

@@ -49,6 +49,7 @@ const recordSchema = z.object({
   wasEntered: z.literal(true).optional(),
   state: z.enum(OFFER_STATES),
   stopCause: z.enum(Object.keys(STOP_CAUSE_OUTCOMES) as [StopCause, ...StopCause[]]).optional(),
+  cancelledBy: executionOutcomeSchema.shape.cancelledBy,
   outcome: executionOutcomeSchema.optional(),
   starts: z.number(),
   /** The process id of the command's first process at the worker. */

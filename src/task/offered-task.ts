@@ -102,7 +102,7 @@ export class OfferedTask {
         if (this.current.state === 'running') this.reportStarted({ unrenewed: true })
         return
       case 'stop':
-        return this.onStop(event.cause)
+        return this.onStop(event.cause, event.by)
       case 'interrupt':
         return this.onInterrupt()
       case 'ended':
@@ -174,16 +174,17 @@ export class OfferedTask {
     this.become('ending', 'journal-later')
   }
 
-  private onStop(cause: StopCause): void {
+  private onStop(cause: StopCause, by?: Outcome['cancelledBy']): void {
+    const who = by && { cancelledBy: by }
     const isCancel = cause === 'cancelled' || cause === 'cancelled-here'
     switch (this.current.state) {
       case 'new':
         if (isCancel) this.enter('cancel_requested')
-        return this.conclude({ ...STOP_CAUSE_OUTCOMES[cause], quiet: true, outputBytes: 0 })
+        return this.conclude({ ...STOP_CAUSE_OUTCOMES[cause], ...who, quiet: true, outputBytes: 0 })
       case 'starting':
       case 'running':
         if (isCancel) this.enter('cancel_requested')
-        this.current = { ...this.current, stopCause: cause }
+        this.current = { ...this.current, stopCause: cause, ...who }
         this.effects.push({ type: 'end-execution' })
         return this.become('ending', 'journal-later')
       case 'ending':
@@ -201,12 +202,14 @@ export class OfferedTask {
   }
 
   private onEnded(outcome: Outcome): void {
-    const { state, stopCause } = this.current
+    const { state, stopCause, cancelledBy } = this.current
     if (state !== 'starting' && state !== 'running' && state !== 'ending') return
     // A command that ended by itself just before the stop keeps its own result.
     const isOwn = outcome.cause === 'exited' || outcome.cause === 'spawn-failed'
     this.conclude(
-      stopCause === undefined || isOwn ? outcome : { ...outcome, ...STOP_CAUSE_OUTCOMES[stopCause] },
+      stopCause === undefined || isOwn
+        ? outcome
+        : { ...outcome, ...STOP_CAUSE_OUTCOMES[stopCause], ...(cancelledBy && { cancelledBy }) },
     )
   }
 

@@ -66,7 +66,11 @@ export type SubmitterEvent =
   | ({ readonly type: 'offer-unsent' } & AttemptName)
   /** The timer set by a `wake-at` effect has fired, so the lease that this node granted the worker may have expired. */
   | { readonly type: 'span-over' }
-  | { readonly type: 'cancel-requested'; readonly replacedBy?: TaskRecord['taskId'] }
+  | {
+      readonly type: 'cancel-requested'
+      readonly replacedBy?: TaskRecord['taskId']
+      readonly by?: TaskRecord['cancelledBy']
+    }
   /** `populi retry` has put another task in the place of this waiting one. */
   | { readonly type: 'succeeded-by'; readonly successor: TaskRecord['taskId'] }
   /** The same has happened to a task that this one depends on. */
@@ -76,7 +80,7 @@ export type SubmitterEvent =
       readonly by: TaskRecord['taskId']
     }
   /** Ctrl-C: a cancel that lets the command save its work first. It has no effect on a task that is cancelled already. */
-  | { readonly type: 'interrupt-requested' }
+  | { readonly type: 'interrupt-requested'; readonly by?: TaskRecord['cancelledBy'] }
   /** `cancel --force`: end a cancelled task without waiting for its worker. */
   | { readonly type: 'abandoned' }
   /** `populi queue` has set the priority of the task, and whether it is held. */

@@ -299,6 +299,8 @@ const recordSchema = z.object({
   inputRead: z.number().optional(),
   refusedBy: z.array(branded<PeerId>()),
   cancelRequested: z.boolean(),
+  /** The machine from which a user has cancelled the task, unless the task was typed there. */
+  cancelledBy: branded<NodeId>().optional(),
   /** The cancel began with Ctrl-C, so the command gets INT and time to save its work (ADR 0073). It is never reset. */
   isInterrupted: z.boolean().optional(),
   /** A plain cancel followed the interrupt and cut the grace period short. */

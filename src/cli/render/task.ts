@@ -36,6 +36,8 @@ export function stateColour(state: TaskState): Colour {
 
 /** How the task ended; `undefined` while it is unfinished. */
 export function formatTaskOutcome(task: TaskView): string | undefined {
+  if (task.state === 'cancelled' && task.cancelledBy !== undefined)
+    return `cancelled by a user on ${task.cancelledBy}${task.error === undefined ? '' : `; ${task.error}`}`
   if (task.error !== undefined) return task.error
   if (task.state === 'cancelled' && task.reason === 'replaced') return 'replaced by a newer task'
   if (task.signal !== undefined) return `ended by ${task.signal}`

@@ -1,4 +1,4 @@
-/** The recap: which tasks failed, began again or completed while the user was away, and which results wait elsewhere (ADR 0108). */
+/** The recap: which tasks were cancelled by others, failed, began again or completed while the user was away, and which results wait elsewhere (ADR 0108). */
 
 import {
   includesTask,
@@ -20,7 +20,7 @@ import {
 } from '../../cli/render/index.ts'
 import type { TaskState, TaskView } from '../../node/control/index.ts'
 import { hasTakenEffect, listRetries, readSweep } from '../anywhere/index.ts'
-import { nameOfTask } from '../anywhere/spec.ts'
+import { nameOfTask, originOfTask } from '../anywhere/spec.ts'
 import { hasFailure, readTaskFailure, type TaskSearchClient } from './last-lines.ts'
 import type { RecapEntry } from './spec.ts'
 
@@ -43,7 +43,7 @@ export async function collectRecap(
   control: TaskSearchClient,
   query: RecapQuery,
 ): Promise<readonly RecapEntry[]> {
-  const { mesh, nowUnixMs, sinceUnixMs, isNew = () => true } = query
+  const { self, mesh, nowUnixMs, sinceUnixMs, isNew = () => true } = query
   const [local, allRetries, ...pages] = await Promise.all([
     control.tasks(),
     listRetries(control, sinceUnixMs, mesh),
@@ -85,6 +85,13 @@ export async function collectRecap(
       state !== 'cancelled' &&
       isNew(`${taskId} restarted ${restarts.count}`),
   )
+  const cancelled = found.filter(
+    (task) =>
+      task.state === 'cancelled' &&
+      task.cancelledBy !== undefined &&
+      originOfTask(task, self) === self &&
+      isNew(`${task.taskId} cancelled`),
+  )
   const list = mesh ? 'tasks --mesh' : 'tasks'
   const max = LIMITS.recapTasksMax
   const failures = await Promise.all(
@@ -102,6 +109,8 @@ export async function collectRecap(
     ...(pages.some(({ next }) => next !== undefined) ? ['older tasks, because there are too many'] : []),
   ]
   return [
+    ...cancelled.slice(0, max).map((task) => describeCancel(task, nowUnixMs)),
+    ...summarize('cancelled', cancelled.slice(max), ' more', ['tasks --state cancelled']),
     ...failures,
     ...summarize('failed', failed.slice(max).flat(), ' more', [`${list} --state failed`]),
     ...restarted.slice(0, max).map((task) => describeRestart(task, nowUnixMs)),
@@ -181,7 +190,7 @@ async function describeFailure(
   control: TaskSearchClient,
   task: FailedTask,
   earlierRuns: number,
-  { readsOutput, nowUnixMs }: RecapQuery,
+  { self, readsOutput, nowUnixMs }: RecapQuery,
 ): Promise<RecapEntry> {
   const { taskId, node, array, endedUnixMs, source } = task
   const {
@@ -196,6 +205,8 @@ async function describeFailure(
   const when = endedUnixMs === undefined ? 'still running' : ago(nowUnixMs - endedUnixMs)
   const often = earlierRuns === 0 ? '' : `; ${earlierRuns + 1} runs have failed`
   const canRetry = array !== undefined && endedUnixMs !== undefined && source === undefined
+  // The name of another machine's sweep could mean one that was typed here.
+  const sweepName = task.sweep && originOfTask(task, self) === self ? task.name : undefined
   return {
     kind: 'failed',
     taskId,
@@ -204,9 +215,7 @@ async function describeFailure(
     errorLine: cause?.trim(),
     commands: [
       cause === undefined ? `task ${taskId}` : `logs ${printer}`,
-      ...(canRetry
-        ? [`retry --failed ${task.sweep && task.name ? quoteForShell([task.name]) : taskId}`]
-        : []),
+      ...(canRetry ? [`retry --failed ${sweepName ? quoteForShell([sweepName]) : taskId}`] : []),
     ],
   }
 }
@@ -218,6 +227,16 @@ const describeFailedMembers = (
   hasEnded && completed + failed < size
     ? `stopped with ${completed} of ${size} members completed, after failures`
     : `${failed} of ${size} members`
+
+function describeCancel(task: TaskView, nowUnixMs: number): RecapEntry {
+  const { taskId, node, cancelledBy, endedUnixMs = nowUnixMs } = task
+  return {
+    kind: 'cancelled',
+    taskId,
+    text: `${nameOfTask(task)}${node ? ` on ${node}` : ''}, ${ago(nowUnixMs - endedUnixMs)}: by a user on ${cancelledBy}`,
+    commands: [`task ${taskId}`],
+  }
+}
 
 const RESTART_CAUSES: Readonly<Record<string, string>> = {
   restart_pause: 'its command had ended',

@@ -330,7 +330,13 @@ export class CoreControlHandlers implements CoreHandlers {
       id,
       node.submitter.unfinished().map(({ task }) => task.record),
     )
-    await cancelAndWait({ ...config, scheduler, tasks: node.submitter }, submission, options)
+    const { nodeId: self } = this.init.self
+    const { by = self } = options
+    const isOwn = by === (submission.task.record.typedOn ?? self)
+    await cancelAndWait({ ...config, scheduler, tasks: node.submitter }, submission, {
+      ...options,
+      by: isOwn ? undefined : by,
+    })
     const view = buildTaskView(submission.task.record)
     if (dependents.length === 0 || view.state === 'completed') return view
     return {

@@ -108,7 +108,8 @@ export class TaskArrayDriver {
     for (const position of this.record.array?.open ?? []) void this.make(position, this.kindOfNext())
     for (let isCancelled = false; !array.isEnded; ) {
       const updates = array.nextChange()
-      if (this.record.cancelRequested && !isCancelled) for (const member of this.members) member.cancel()
+      if (this.record.cancelRequested && !isCancelled)
+        for (const member of this.members) member.cancel(this.record.cancelledBy)
       isCancelled = this.record.cancelRequested
       void this.fill()
       await updates
@@ -199,7 +200,8 @@ export class TaskArrayDriver {
     if (typeof member === 'string') await sleep(this.context.scheduler, 0)
     else {
       this.members.add(member)
-      if (this.record.cancelRequested && !member.task.record.cancelRequested) member.cancel()
+      if (this.record.cancelRequested && !member.task.record.cancelRequested)
+        member.cancel(this.record.cancelledBy)
       void member.ended.then(() => this.recordEnd(member.task.record))
       await member.home()
       const { resultDownload } = member

@@ -25,11 +25,11 @@ interface CancelContext {
 export async function cancelAndWait(
   { tasks, scheduler, stopGraceMs }: CancelContext,
   submission: Submission,
-  { force = false, interrupt = false }: CancelOptions,
+  { force = false, interrupt = false, by }: CancelOptions,
 ): Promise<void> {
   const orderlyUntil = scheduler.now() + stopGraceMs + ORDERLY_MS
-  if (interrupt && !force) submission.interrupt()
-  else submission.cancel()
+  if (interrupt && !force) submission.interrupt(by)
+  else submission.cancel(by)
   while (!submission.isEnded) {
     const open = [submission, ...openMembers(tasks, submission)]
     const away = open.filter(({ task }) => task.record.attempt?.awaySinceUnixMs !== undefined)

@@ -66,7 +66,7 @@ function describeState(record: TaskRecord): string {
       if (record.model !== undefined)
         return `was stopped, and the next request for ${record.model} starts it again`
       return record.replacedBy === undefined
-        ? 'was cancelled by its owner'
+        ? `was cancelled by ${record.cancelledBy ? `a user on ${record.cancelledBy}` : 'its owner'}`
         : `was replaced by ${record.demand.session === undefined || record.successor ? `task ${record.replacedBy}` : 'a newer task of its session'}`
     default:
       return unreachable(state)

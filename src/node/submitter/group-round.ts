@@ -159,7 +159,7 @@ class GroupRound {
   private cancel(): void {
     for (const submission of this.made.values())
       if (isInInterruptGracePeriod(this.record)) submission.interrupt()
-      else submission.cancel()
+      else submission.cancel(this.record.cancelledBy)
   }
 
   /** Waits until the group's current state (its ranks, and whether they have agreed to start) is in the journal on disk. */

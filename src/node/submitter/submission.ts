@@ -320,12 +320,13 @@ export class Submission {
     return new Promise((resolve) => this.passOn({ stream, chunk }, resolve))
   }
 
-  cancel(): void {
-    this.handle({ type: 'cancel-requested' })
+  /** @param by the machine from which a user cancels, unless the task was typed there. */
+  cancel(by?: NodeId): void {
+    this.handle({ type: 'cancel-requested', by })
   }
 
-  interrupt(): void {
-    this.handle({ type: 'interrupt-requested' })
+  interrupt(by?: NodeId): void {
+    this.handle({ type: 'interrupt-requested', by })
   }
 
   /** Detaches the client that reads the output. The task keeps running without waiting for that client. */

@@ -42,6 +42,7 @@ export function buildTaskView(record: TaskRecord): TaskView {
     ...(typedOn && { typedOn }),
     ...(values && { values }),
     ...(record.successor && { successor: record.successor }),
+    ...(record.cancelledBy && { cancelledBy: record.cancelledBy }),
     ...(record.retryOf && { retryOf: record.retryOf }),
     ...(array && { array: countArrayMembersByState(array) }),
     ...(array &&

@@ -10,6 +10,7 @@ import {
   type LeaseId,
   LIMITS,
   type Logger,
+  type NodeId,
   present,
   toCodedError,
   unreachable,
@@ -244,12 +245,12 @@ export class WorkerAttempt {
     else void this.stop(this.watch.leaseLost)
   }
 
-  stop(cause: StopCause): Promise<void> {
+  stop(cause: StopCause, by?: NodeId): Promise<void> {
     // Drop unsent output even if the attempt has ended. The submitter will not acknowledge it, so it would block the result forever.
     if (cause === 'given-up') this.output.giveUp()
     this.output.close()
     this.execution.cutGraceIfUrgent(cause)
-    return this.handle({ type: 'stop', cause })
+    return this.handle({ type: 'stop', cause, by })
   }
 
   /** Stops a running command now, but handles its end only after `ready`: until then, this node would start the task again. */
@@ -261,8 +262,8 @@ export class WorkerAttempt {
   }
 
   /** Stops the attempt; resolves when the execution has ended, and the result is in the journal and on its way. */
-  async shutDown(cause: StopCause = 'node-stopping'): Promise<void> {
-    await this.stop(cause)
+  async shutDown(cause: StopCause = 'node-stopping', by?: NodeId): Promise<void> {
+    await this.stop(cause, by)
     await this.execution.over
     await this.events.settled
   }

@@ -10,6 +10,7 @@ import {
   isEndless,
   type LeaseId,
   LIMITS,
+  type NodeId,
   type PeerId,
   type Reason,
   reservationOf,
@@ -243,8 +244,8 @@ export class Worker {
   }
 
   /** Cancels an attempt on this worker, and resolves once its end is in the journal on disk. */
-  async cancelHere(attempt: WorkerAttempt): Promise<void> {
-    await attempt.shutDown('cancelled-here')
+  async cancelHere(attempt: WorkerAttempt, by: NodeId | undefined): Promise<void> {
+    await attempt.shutDown('cancelled-here', by)
     await this.flush()
   }
 

@@ -2,6 +2,7 @@
 
 import { CodedError, isEndless, type NodeId, type TaskId } from '../../../base/index.ts'
 import type {
+  CancelOptions,
   EventCallback,
   LogEvent,
   LogRequest,
@@ -16,7 +17,7 @@ import {
   kindOfTask,
   type OfferRecord,
 } from '../../../task/index.ts'
-import { buildEmptyTaskDetail } from '../listing.ts'
+import { buildEmptyTaskDetail, originOfTask } from '../listing.ts'
 
 const POLL_MS = 200
 
@@ -82,6 +83,7 @@ export class WorkerTaskCalls {
       reason: outcome && REASONS[outcome.cause],
       createdUnixMs: shared?.created_unix_ms ?? this.host.clock.wall(),
       endedUnixMs: final && runs.at(-1)?.atUnixMs,
+      cancelledBy: outcome?.cancelledBy,
       exitCode: outcome?.exitCode,
       signal: outcome?.signal,
       error: outcome?.error,
@@ -104,10 +106,14 @@ export class WorkerTaskCalls {
     }
   }
 
-  async cancel(attempt: WorkerAttempt): Promise<TaskView> {
+  async cancel(
+    attempt: WorkerAttempt,
+    { by = this.host.identity.nodeId }: CancelOptions = {},
+  ): Promise<TaskView> {
     const { record } = attempt.task
     if (finalStateOf(record) !== undefined) throw new CodedError('task.ended', { taskId: record.taskId })
-    await this.host.node.worker.cancelHere(attempt)
+    const isOwn = by === originOfTask(this.view(record), this.host.identity.nodeId)
+    await this.host.node.worker.cancelHere(attempt, isOwn ? undefined : by)
     // If the submitter has acknowledged the result meanwhile, the worker no longer has the outcome.
     if (finalStateOf(attempt.task.record) === undefined) throw this.away(record)
     return this.view(attempt.task.record)

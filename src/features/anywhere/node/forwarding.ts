@@ -112,7 +112,13 @@ export class TaskCallForwarder {
       const { node = identity.nodeId } = this.known.get(taskId, 'other machine') ?? {}
       if (node === identity.nodeId) throw new CodedError('task.no_input_from_others', { taskId, node })
     }
-    return this.known.answer(call, args, 'other machine')
+    const by = this.host.node.rpc.nameOf(from)
+    const isCancel = call.route === CORE_CALLS.cancel.route
+    return this.known.answer(
+      call,
+      isCancel ? [taskId, { ...(args[1] as object), by }] : args,
+      'other machine',
+    )
   }
 
   private locateAndCall(call: Call, args: unknown[], onFound?: () => void): Promise<unknown> {

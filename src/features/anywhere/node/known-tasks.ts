@@ -3,6 +3,7 @@
 import { CodedError, type TaskId } from '../../../base/index.ts'
 import {
   type Call,
+  type CancelOptions,
   CORE_CALLS,
   type EventCallback,
   type LogEvent,
@@ -67,7 +68,7 @@ export class LocalTaskLookup {
       case CORE_CALLS.task.route:
         return this.worker.task(attempt)
       case CORE_CALLS.cancel.route:
-        return this.worker.cancel(attempt)
+        return this.worker.cancel(attempt, rest[0] as CancelOptions | undefined)
       case CORE_CALLS.wait.route:
         return this.worker.wait(attempt, rest[0] as AbortSignal)
       case CORE_CALLS.logs.route:

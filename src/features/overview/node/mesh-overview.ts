@@ -93,10 +93,11 @@ export class MeshOverview {
     this.usage = new UsageMeter(init.dataDir)
     const { rpc, submitter } = init.node
     rpc.handle(READ_PART, () => this.own())
-    rpc.handle(CANCEL_TASK, ({ task }) => {
+    rpc.handle(CANCEL_TASK, ({ task }, from) => {
       const submission = submitter.find(taskId(task))
       if (submission.isEnded) throw new CodedError('task.ended', { taskId: submission.task.taskId })
-      submission.cancel()
+      const by = rpc.nameOf(from) as NodeId
+      submission.cancel(by === (submission.task.record.typedOn ?? init.self.nodeId) ? undefined : by)
     })
   }
 

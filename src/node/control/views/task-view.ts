@@ -134,6 +134,8 @@ export const taskSchema = z.object({
   queuedFor: optional(text),
   /** Whether `populi queue --hold` keeps the task, or further members of the array, from starting. */
   isHeld: optional(z.boolean()),
+  /** The machine from which a user has cancelled the task, unless the task was typed there. */
+  cancelledBy: optional(nodeIdField),
   /** The task that `populi retry` has repeated with this one. */
   retryOf: optional(taskIdField),
   /** The task that `populi retry` has put in the place of this one, while it waited. */
@@ -558,7 +560,8 @@ export const cancelOptionsSchema = z.object({
   force: optional(z.boolean()),
   interrupt: optional(z.boolean()),
 })
-export type CancelOptions = z.infer<typeof cancelOptionsSchema>
+/** `by` is the machine that has forwarded the call. No caller can set it, because the schema drops it. */
+export type CancelOptions = z.infer<typeof cancelOptionsSchema> & { readonly by?: NodeId | undefined }
 
 /** A field that is absent stays as it is. The priority `next` is one above that of all other waiting tasks. */
 export const steerRequestSchema = z.object({
