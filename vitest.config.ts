@@ -67,6 +67,8 @@ const LONG_ISOLATED = [
   'test/exec/{command-starter,ending,hanging,losses,orphans,output}.test.ts',
   'test/exec/functions/{hosts,inline}.test.ts',
   'test/gpu/device-facts.test.ts',
+  // Whole nodes in virtual time, with files processes in the process of the test.
+  'test/write-faults/*.test.ts',
 ]
 
 /** Today's version in one mesh with each released one. */

@@ -32,6 +32,8 @@ const OUTCOMES = {
   collided: optional(paths),
   /** Where the results of earlier commands were saved that this one has deleted. */
   outdated: optional(paths),
+  /** Where the checkpoints were saved that were not complete when the command ended. */
+  incomplete: optional(paths),
   /** Files that the command did not get, in a folder that it has made anew and where results have displaced others. */
   leftOver: optional(paths),
   /** Links that were not made, because the disk has none. */
@@ -49,7 +51,7 @@ export type Outcome = keyof typeof OUTCOMES
 
 /** Whether an outcome lists where files were saved: relative to the folder, or as an absolute path outside of it. */
 export const isSavedOutcome = (outcome: string): boolean =>
-  ['setAside', 'displaced', 'collided', 'outdated'].includes(outcome)
+  ['setAside', 'displaced', 'collided', 'outdated', 'incomplete'].includes(outcome)
 
 /** A result that was saved as `as`, because it could not have the name `path`. */
 const conflictSchema = z.object({

@@ -202,7 +202,7 @@ export interface ExecutionEnd {
   readonly usage?: CommandUsage
   /** Whether the container's processes were visible to the guardian. Only then can it confirm that none survived. */
   readonly sawContainer?: boolean
-  /** When TERM was sent, if all processes then ended without KILL. A file that is newer was written by a process that handled TERM. */
+  /** When the command last got INT or TERM, if all processes then ended without KILL. A file that is newer was written by a process that handled the signal. */
   readonly termUnixMs?: number
   /** Return value of a function, as JSON text. */
   readonly valueJson?: string

@@ -298,6 +298,11 @@ export class GuardedExecution {
       // Also send SIGCONT, because a stopped process cannot handle the signal until it resumes.
       sendSignal(-group, 'SIGCONT')
     }
+    // After INT has ended the command, TERM is only for what it has left.
+    if (this.termUnixMs === undefined || found.some(({ pid }) => pid === this.leader.pid)) this.onSignalSent()
+  }
+
+  private onSignalSent(): void {
     // Rounded up, because file times have fractions of a millisecond.
     this.termUnixMs = Date.now() + 1
   }
@@ -305,7 +310,9 @@ export class GuardedExecution {
   private async sendInterrupt(interruption: Interruption): Promise<void> {
     const { found } = await this.search.scan()
     const [group = this.leader.pid] = this.containers.groupsIn(found)
-    if (this.cause === undefined) interruption.handlers = interruptProcessGroup(group, found)
+    if (this.cause !== undefined) return
+    interruption.handlers = interruptProcessGroup(group, found)
+    this.onSignalSent()
   }
 
   private endInterrupted(): void {

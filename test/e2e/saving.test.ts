@@ -17,6 +17,22 @@ const SAVER = `cat ck/last && exit; trap "sleep 1; mkdir -p ck; echo saved >ck/l
 /** The outer shell dies of TERM at once, as a user's wrapper script does. */
 const WRAPPED_SAVER = ['sh', '-c', `sh -c '${SAVER}'; true`]
 
+/** Saves four files, and when `go` exists, rewrites them up to the share in its argument. A later attempt prints their sizes. */
+const TEARER = `import os, sys, time
+names = [f"ck/{name}.pt" for name in "abcd"]
+if os.path.exists("ck"): sys.exit(print("finds", *map(os.path.getsize, names)))
+os.mkdir("ck")
+for name in names:
+    with open(name, "wb") as file: file.write(b"1" * 1000)
+print("ready", flush=True)
+while not os.path.exists("go"): time.sleep(0.05)
+files = [open(name, "wb", buffering=0) for name in names]
+for name, file in zip(names, files):
+    file.write(b"2" * int(1000 * float(sys.argv[1])))
+    os.utime(name, (time.time() - 60,) * 2)
+print("torn", os.getpid(), flush=True)
+time.sleep(1000)`
+
 describe.skipIf(compiler === undefined)('2 real nodes', () => {
   let mesh: TestMesh
   let driver: FakeDriver
@@ -85,6 +101,31 @@ describe.skipIf(compiler === undefined)('2 real nodes', () => {
     await startAttic()
     await until(id, { reason: 'timed_out', folder: { home: { state: 'home' } } })
     expect(readFileSync(join(cwd, 'ck/last'), 'utf8')).toBe('saved\n')
+  })
+
+  async function tear(share: string) {
+    const task = await submit(['--checkpoint=ck', '--no-environment'], ['python3', '-c', TEARER, share])
+    await untilSaid(['task', task.id], /checkpoint +ck/)
+    await cli('exec', task.id, '--', 'touch', 'go')
+    await untilSaid(['logs', task.id], /torn \d+\n/)
+    return task
+  }
+
+  it('a command is killed in a save: the folder gets the save before, and the torn one can be restored', async () => {
+    const { id, cwd } = await tear('0.5')
+    process.kill(Number(/torn (\d+)/.exec(await cli('logs', id))?.[1]), 'SIGKILL')
+    await until(id, { state: 'failed', folder: { home: { state: 'home' } } })
+    await cli('files', id, '--restore', '--to', join(cwd, 'torn'))
+    expect(readFileSync(join(cwd, 'ck/d.pt'), 'utf8')).toBe('1'.repeat(1000))
+    expect(readFileSync(join(cwd, 'torn/ck/d.pt'), 'utf8')).toBe('2'.repeat(500))
+  })
+
+  it('all processes of the worker are killed while old files are truncated and open: the next attempt finds them complete', async () => {
+    const { id } = await tear('0')
+    await mesh.get('attic').end('SIGKILL')
+    await startAttic()
+    await untilSaid(['logs', id], 'finds')
+    expect(await cli('logs', id)).toContain('finds 1000 1000 1000 1000')
   })
 
   it('a game starts three times: a PyTorch training ends with the weights of an undisturbed one', {

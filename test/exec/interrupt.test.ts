@@ -66,8 +66,10 @@ test('a program saves under a wrapper that has died of INT', async () => {
   const scene = await saving(`exec flock ${folder} ${command}`)
   await scene.exited
   scene.pass(LIMIT_MS - 1)
+  const savedUnixMs = Date.now() + 1
   finish()
   expect(await scene.ended).toMatchObject({ signal: 'SIGINT', cause: 'killed-on-order', quiet: true })
+  expect((await scene.ended).termUnixMs).toBeLessThanOrEqual(savedUnixMs)
   expect(scene.text()).toBe('ready\nsaving\nsaved\n')
 })
 

@@ -136,6 +136,11 @@ export function listReceiptNotices(receipt: Receipt | undefined, task: string, l
       cause: 'results have displaced files of yours that were not uploaded',
       where: locate([...(receipt?.displaced ?? []), ...inside(receipt?.collided)]),
     }),
+    notice('files.displaced', {
+      cause:
+        'the command ended before these checkpoints were known to be complete, so only earlier versions have their names',
+      where: locate(receipt?.incomplete),
+    }),
     notice('files.not_deleted', {
       what: after(
         'the results lie among older files that the command did not get: ',
@@ -172,6 +177,7 @@ const STAY_CAUSES: Readonly<Record<string, string>> = {
   // From a worker of version 0.5.
   git_failed: 'git could not read its new commits there, and the next task replaces it',
   outside: 'it lies outside of the folder, and is deleted with the copy',
+  // From a worker before version 0.7.
   recent: 'a checkpoint of the last seconds, which may be incomplete, comes only with `--get`',
 }
 /** Unlike a cache, these folders hold no state of a server. */
@@ -198,6 +204,15 @@ function listLeftPathNotices(view: TaskView, folder: Folder): Notice[] {
     ...stays.flatMap(({ path, because }) =>
       notice('files.not_downloaded', { path, node, cause: explain(path, because) }),
     ),
+    ...notice('files.checkpoints_unused', {
+      cause: `were not known to be complete when the command ended, and \`populi files ${task} --get\` saves them outside of the folder`,
+      paths: home?.state === 'kept' ? pathsFor('incomplete') : [],
+    }),
+    ...notice('files.checkpoints_unused', {
+      cause:
+        'were written just before the command was killed and may be incomplete, but the task has made no earlier one',
+      paths: pathsFor('unproven'),
+    }),
     ...notice('files.other_folder', {
       subject: pathsFor('names_copy'),
       place: `the copy of this folder on ${node}, which a program here cannot follow`,

@@ -1,34 +1,402 @@
-/** Decides which files in a task's checkpoint folder are complete. The task may still be writing the newest one. */
+/**
+ * Decides which versions of the files in a checkpoint folder are complete (ADR 0135). The worker asks at each poll and once at the end,
+ * and the submitter's store, the next attempt and the user's folder all follow that answer.
+ */
+import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
-import { parentOf } from './entry.ts'
+import {
+  isLogPath,
+  isMarkerPath,
+  isOccasionalPath,
+  isTemporaryPath,
+  seriesOf,
+  withoutNumbers,
+} from './checkpoint-names.ts'
+import { nameOf, parentOf } from './entry.ts'
 
-interface CheckpointFile {
-  /** Relative to the checkpoint folder. */
+/** The files of one save are finished within this time of each other. */
+const SAVE_SPAN_MS = 60_000
+/** An archive with the same tensors varies by its padding and its pickled numbers. */
+const ARCHIVE_SLACK = { share: 0.01, bytes: 256 }
+/** A file that a running command has closed and left alone is doubted only if it has lost more than this share. */
+const SETTLED_SLACK = 0.1
+/** A file this many times smaller than the largest one is metadata, which a program writes in one call. */
+const METADATA_RATIO = 100
+
+const versionSchema = z.object({ size: z.number(), mtimeMs: z.number(), ino: z.number() })
+type Version = z.infer<typeof versionSchema>
+
+/** What the polls have seen of one path. */
+export const checkpointHistorySchema = z.object({
+  /** The last version that was judged complete. */
+  complete: versionSchema.optional(),
+  /** The submitter has this version, or an `earlier` complete one. */
+  stored: z.enum(['this', 'earlier']).optional(),
+  /** The version was uploaded, and another member of the array may have written it. */
+  isForeign: z.boolean().optional(),
+  /** A newer version at the last poll. `finished`: it was closed, and nothing spoke against it. */
+  last: versionSchema.extend({ state: z.enum(['open', 'closed', 'finished']) }).optional(),
+  /** The size of a finished version that the command has replaced before it was judged complete. */
+  skippedBytes: z.number().optional(),
+  /** The command appends to it. */
+  isLog: z.boolean().optional(),
+})
+export type CheckpointHistory = Readonly<z.infer<typeof checkpointHistorySchema>>
+
+/**
+ * What the content says. `whole`: it has the length that its header or syntax demands. `terminated`: it has the end marker of an archive,
+ * which a library also writes after an exception. `cut`: it lacks either.
+ */
+export type CheckpointForm = 'whole' | 'terminated' | 'cut' | undefined
+
+export interface CheckpointFile extends Version {
   readonly path: string
-  /** The time since the file last changed. */
-  readonly idleMs: number
-  /** The time since the file was created. */
-  readonly ageMs: number
-  /** Set while a process has the file open for writing. */
-  readonly open?: 'writes' | 'appends' | undefined
+  readonly form: () => CheckpointForm
+  /** Only while the command runs. `idleMs` is 0 until two polls have seen this version and it is on disk. */
+  readonly now?: {
+    readonly idleMs: number
+    readonly ageMs: number
+    readonly open: 'writes' | 'appends' | undefined
+  }
 }
 
 /**
- * Each file is judged separately, so an open log delays no other file. But the files of one subfolder often form one checkpoint, so none
- * is complete while another is being written.
- * @returns `writing`: parts of an incomplete checkpoint. The files in neither list are logs.
+ * - `succeeded`: the command has ended by itself with exit code 0.
+ * - `exited`: it has closed its files, after an error or a signal. A save may have been abandoned.
+ * - `killed`: it may have been in the middle of any write.
+ * - `lost`: the machine may also have lost its power, and with it whatever was not synced.
  */
-export function classifyCheckpointFiles(files: readonly CheckpointFile[]): {
-  complete: Set<string>
-  writing: string[]
-} {
-  const isIdle = ({ idleMs }: CheckpointFile): boolean => idleMs >= LIMITS.checkpointSettledMs
-  const isWritten = (file: CheckpointFile): boolean =>
-    !isIdle(file) && file.open !== 'appends' && file.ageMs < LIMITS.checkpointWriteMsMax
-  const busyFolders = new Set(files.filter(isWritten).map(({ path }) => parentOf(path)))
-  busyFolders.delete('')
-  const waits = (file: CheckpointFile): boolean => isWritten(file) || busyFolders.has(parentOf(file.path))
-  const complete = files.filter((file) => isIdle(file) && file.open === undefined && !waits(file))
-  const writing = files.filter((file) => waits(file) && (file.open === undefined || isWritten(file)))
-  return { complete: new Set(complete.map(({ path }) => path)), writing: writing.map(({ path }) => path) }
+export type CheckpointMoment = 'running' | 'succeeded' | 'exited' | 'killed' | 'lost'
+
+export interface CheckpointFacts {
+  readonly moment: CheckpointMoment
+  /** The checkpoint folder, or the one file. All paths are at or below it. */
+  readonly below: string
+  /** The files that differ from the upload. */
+  readonly files: readonly CheckpointFile[]
+  readonly histories: ReadonlyMap<string, CheckpointHistory>
+  /** The paths of `histories` that no longer exist. */
+  readonly gone: ReadonlySet<string>
 }
+
+export interface CheckpointVerdict {
+  /** The versions that must not get their names. All others do. */
+  readonly incomplete: readonly string[]
+  /** Those of `incomplete` that are parts of a save, and not logs. */
+  readonly writing: readonly string[]
+  /** These versions get their names only because the submitter has no earlier one. */
+  readonly unproven: readonly string[]
+  /** Deleted checkpoints without a complete successor. Their deletion does not count. */
+  readonly retained: readonly string[]
+  readonly histories: ReadonlyMap<string, CheckpointHistory>
+}
+
+/** A complete version, with which a newer one is compared. */
+interface Reference extends Version, Pick<CheckpointHistory, 'stored' | 'isForeign'> {
+  readonly path: string
+}
+
+/** A version that was not judged complete before. */
+interface Candidate extends CheckpointFile {
+  readonly history: CheckpointHistory
+  /** The last complete version of the same path, or else of its series. */
+  readonly earlier: Reference | undefined
+  /** The command has gone on to the next file of its series. */
+  readonly hasSuccessor: boolean
+  readonly isMetadata: boolean
+}
+
+type State = 'complete' | 'unproven' | 'incomplete'
+
+export function judgeCheckpoints({
+  moment,
+  below,
+  files,
+  histories,
+  gone,
+}: CheckpointFacts): CheckpointVerdict {
+  // The names above the checkpoints, such as `tmp` or `run-3`, say nothing about them.
+  const isOneFile = histories.has(below) || files.some(({ path }) => path === below)
+  const prefix = isOneFile ? below.slice(0, -nameOf(below).length) : `${below}/`
+  const inside = (path: string): string => path.slice(prefix.length)
+  const outside = (path: string): string => prefix + path
+  const verdict = judgeInside({
+    moment,
+    files: files.map((file) => ({ ...file, path: inside(file.path) })),
+    histories: new Map(Array.from(histories, ([path, history]) => [inside(path), history])),
+    gone: new Set(Array.from(gone, inside)),
+  })
+  return {
+    incomplete: verdict.incomplete.map(outside),
+    writing: verdict.writing.map(outside),
+    unproven: verdict.unproven.map(outside),
+    retained: verdict.retained.map(outside),
+    histories: new Map(Array.from(verdict.histories, ([path, history]) => [outside(path), history])),
+  }
+}
+
+function judgeInside({ moment, files, gone, ...facts }: Omit<CheckpointFacts, 'below'>): CheckpointVerdict {
+  const histories = new Map(facts.histories)
+  if (moment === 'succeeded') return { incomplete: [], writing: [], unproven: [], retained: [], histories }
+  const changed = files.filter((file) => !isSame(file, histories.get(file.path)?.complete))
+  for (const file of changed) histories.set(file.path, advance(histories.get(file.path) ?? {}, file))
+  const isLog = ({ path }: { readonly path: string }): boolean =>
+    isLogPath(path) || histories.get(path)?.isLog === true
+  const known = [...histories].flatMap(([path, { complete, stored, isForeign }]) =>
+    complete && !isLog({ path }) ? { ...complete, path, stored, isForeign } : [],
+  )
+  const saves = new Saves(
+    known,
+    changed.filter((file) => !isLog(file)),
+    { moment, histories, gone },
+  )
+  const states = saves.judge()
+  for (const log of changed.filter(isLog))
+    states.set(log.path, moment !== 'running' || isSettled(log) ? 'complete' : 'incomplete')
+  const listAll = (state: State): string[] => [...states].flatMap(([path, is]) => (is === state ? path : []))
+  const accepted = saves.candidates.filter(({ path }) => states.get(path) !== 'incomplete')
+  const retained = listRetained(known, accepted, gone)
+  for (const path of gone) if (!retained.has(path)) histories.delete(path)
+  for (const file of saves.candidates)
+    histories.set(file.path, { ...file.history, last: { ...versionOf(file), state: describe(file) } })
+  for (const file of changed.filter(({ path }) => states.get(path) === 'complete'))
+    histories.set(file.path, {
+      complete: versionOf(file),
+      ...(histories.get(file.path)?.stored && { stored: 'earlier' }),
+    })
+  const isWriting = (file: Candidate): boolean =>
+    states.get(file.path) === 'incomplete' && (!file.now || isBusy(file) || isSettled(file))
+  return {
+    incomplete: listAll('incomplete'),
+    writing: saves.candidates.filter(isWriting).map(({ path }) => path),
+    unproven: listAll('unproven').filter((path) => !isTemporaryPath(path)),
+    retained: [...retained],
+    histories,
+  }
+}
+
+const versionOf = ({ size, mtimeMs, ino }: Version): Version => ({ size, mtimeMs, ino })
+const isSame = (one: Version, other: Version | undefined): boolean =>
+  one.size === other?.size && one.mtimeMs === other.mtimeMs
+
+const isSettled = ({ now }: CheckpointFile): boolean =>
+  now !== undefined && now.open === undefined && now.idleMs >= LIMITS.checkpointSettledMs
+
+/** A file that has kept changing for longer than any save is taken for a log. */
+const isBusy = ({ now }: CheckpointFile): boolean =>
+  now !== undefined && now.idleMs < LIMITS.checkpointSettledMs && now.ageMs < LIMITS.checkpointWriteMsMax
+
+/** After this time, a doubt about a closed file was wrong, and must not hold back all later checkpoints. */
+const isOverdue = (file: CheckpointFile): boolean =>
+  isSettled(file) && (file.now?.idleMs ?? 0) >= LIMITS.checkpointWriteMsMax
+
+/** Notes what a new version tells about the one that the last poll saw. */
+function advance({ last, ...history }: CheckpointHistory, file: CheckpointFile): CheckpointHistory {
+  const isAppended = file.now?.open === 'appends' || history.isLog === true
+  const isLog = isAppended && file.size >= (history.complete?.size ?? 0)
+  if (isSame(file, last)) return { ...history, isLog, last }
+  return { ...history, isLog, ...(last?.state === 'finished' && { skippedBytes: last.size }) }
+}
+
+function describe(file: Candidate): 'open' | 'closed' | 'finished' {
+  if (file.now?.open !== undefined) return 'open'
+  return file.size > 0 && (isSettled(file) || !isTorn(file)) ? 'finished' : 'closed'
+}
+
+/** Whether the content or the size of a file shows that its save has not ended. */
+function isTorn(file: Candidate): boolean {
+  const { path, size, history, earlier, isMetadata } = file
+  const expected = history.skippedBytes ?? earlier?.size
+  if (size === 0) return expected === undefined ? !isMarkerPath(path) && !isSettled(file) : expected > 0
+  const form = file.form()
+  if (form === 'cut' || form === 'whole') return form === 'cut'
+  if (expected === undefined || isMetadata) return false
+  const ofArchive = form === 'terminated' ? Math.max(expected * ARCHIVE_SLACK.share, ARCHIVE_SLACK.bytes) : 0
+  return size < expected - Math.max(ofArchive, isSettled(file) ? expected * SETTLED_SLACK : 0)
+}
+
+/** Whether something shows that the save of a file has ended. Its age does not: it may have been open all the time. */
+function isProven(file: Candidate, moment: CheckpointMoment): boolean {
+  const { size, ino, history, earlier, hasSuccessor, isMetadata } = file
+  if (moment === 'lost') return size === 0
+  if (size === 0 || isMetadata || file.form() !== undefined) return true
+  if (history.last?.state === 'open') return false
+  if (moment === 'exited' || hasSuccessor || history.last?.state === 'finished') return true
+  // Under the same inode, the old size may be that of a file which is overwritten without truncation.
+  return history.skippedBytes !== undefined || (size === earlier?.size && ino !== earlier.ino)
+}
+
+/** A deletion counts once a later save is complete, because many programs delete first. */
+function listRetained(
+  known: readonly Reference[],
+  accepted: readonly Candidate[],
+  gone: ReadonlySet<string>,
+): Set<string> {
+  if (gone.size === 0) return new Set()
+  const isSave = ({ path, size }: Reference): boolean => size > 0 && !isTemporaryPath(path)
+  const present = [...known.filter(({ path }) => !gone.has(path)), ...accepted].filter(isSave)
+  const newestMs = present.reduce((newest, { mtimeMs }) => Math.max(newest, mtimeMs), 0)
+  const newestOfSeries = indexNewest(present, seriesOf)
+  const hasSuccessor = (one: Reference): boolean =>
+    newestMs > one.mtimeMs + SAVE_SPAN_MS || inOrder(one, newestOfSeries.get(seriesOf(one.path)) ?? one) < 0
+  return new Set(
+    known.flatMap((one) => (gone.has(one.path) && isSave(one) && !hasSuccessor(one) ? one.path : [])),
+  )
+}
+
+const byNumbers = new Intl.Collator('en', { numeric: true })
+const inOrder = (one: Reference, other: Reference): number =>
+  one.mtimeMs - other.mtimeMs || byNumbers.compare(one.path, other.path)
+
+const indexNewest = (all: readonly Reference[], keyOf: (path: string) => string): Map<string, Reference> =>
+  new Map(all.toSorted(inOrder).map((one) => [keyOf(one.path), one]))
+
+/** What a file shares with the file of the same name in the folder of another save. */
+const roleOf = (path: string): string => `${seriesOf(parentOf(path))}/${nameOf(path)}`
+
+/** The new versions, each with the save before it. */
+class Saves {
+  readonly candidates: readonly Candidate[]
+  private readonly moment: CheckpointMoment
+  private readonly references: ReadonlyMap<string, readonly Reference[]>
+  /** The paths that still have a complete version. */
+  private readonly intact: ReadonlySet<string>
+
+  constructor(
+    known: readonly Reference[],
+    changed: readonly CheckpointFile[],
+    { moment, histories, gone }: Omit<CheckpointFacts, 'files' | 'below'>,
+  ) {
+    const byPath = new Map(known.map((one) => [one.path, one]))
+    const own = changed.length === 0 ? [] : known.filter(({ isForeign }) => !isForeign)
+    const [byRole, bySeries] = [indexNewest(own, roleOf), indexNewest(own, seriesOf)]
+    const newest = indexNewest(changed, seriesOf)
+    const largest = changed.reduce((bytes, { size }) => Math.max(bytes, size), 0)
+    const superseded: Reference[] = []
+    const newestFolder = indexNewest(changed, (path) => seriesOf(parentOf(path)))
+    const isLeftBehind = (file: CheckpointFile, folder = parentOf(file.path)): boolean =>
+      newest.get(seriesOf(file.path)) !== file ||
+      parentOf(newestFolder.get(seriesOf(folder))?.path ?? '') !== folder
+    this.candidates = changed.toSorted(inOrder).map((file) => {
+      const { path, size } = file
+      const earlier = byPath.get(path) ?? byRole.get(roleOf(path)) ?? bySeries.get(seriesOf(path))
+      const hasSuccessor = !byPath.has(path) && isLeftBehind(file)
+      const isMetadata = size > 0 && Math.max(size, earlier?.size ?? 0) * METADATA_RATIO <= largest
+      const candidate = { ...file, history: histories.get(path) ?? {}, earlier, hasSuccessor, isMetadata }
+      // A command may end within seconds of the save before, which no poll has judged yet.
+      if (hasSuccessor && (moment === 'exited' || moment === 'killed') && !isTorn(candidate)) {
+        superseded.push(file)
+        byRole.set(roleOf(path), file)
+        bySeries.set(seriesOf(path), file)
+      }
+      return candidate
+    })
+    const rewritten = new Set(changed.map(({ path }) => path))
+    const unchanged = known.filter(({ path }) => !gone.has(path) && !rewritten.has(path))
+    this.moment = moment
+    this.references = Map.groupBy([...known, ...superseded], ({ path }) => parentOf(path))
+    this.intact = new Set([...unchanged, ...superseded].map(({ path }) => path))
+  }
+
+  /** Judges each file by itself, and then with the other files of its folder: a save counts only as a whole. */
+  judge(): Map<string, State> {
+    const states = new Map(this.candidates.map((file) => [file.path, this.judgeAlone(file)]))
+    for (const [folder, files] of Map.groupBy(this.candidates, ({ path }) => parentOf(path))) {
+      const failed = files.filter(({ path }) => states.get(path) === 'incomplete' && !isTemporaryPath(path))
+      const parts = [...this.listPartial(folder, files, failed), ...this.listBeside(folder, files, failed)]
+      for (const file of parts) if (!isOverdue(file)) states.set(file.path, 'incomplete')
+      for (const { path } of this.listUnfetched(folder, failed)) states.set(path, 'incomplete')
+    }
+    return states
+  }
+
+  private judgeAlone(file: Candidate): State {
+    if (this.moment === 'running')
+      return isOverdue(file) || (isSettled(file) && !isTorn(file)) ? 'complete' : 'incomplete'
+    if (isTorn(file)) return 'incomplete'
+    if (isProven(file, this.moment)) return 'complete'
+    const { earlier } = file
+    return earlier && (earlier.stored || this.intact.has(earlier.path)) ? 'incomplete' : 'unproven'
+  }
+
+  /** The files of a save that lacks a file which the save before it had. */
+  private listPartial(
+    folder: string,
+    files: readonly Candidate[],
+    failed: readonly Candidate[],
+  ): Candidate[] {
+    const parts = files.filter(({ path, earlier }) => earlier && !isTemporaryPath(path))
+    const before = parts.flatMap(({ earlier }) => earlier ?? []).toSorted(inOrder)
+    const last = before.at(-1)
+    if (last === undefined) return []
+    const source = parentOf(last.path)
+    const isOfLastSave = (one: Reference | undefined): boolean =>
+      one !== undefined &&
+      parentOf(one.path) === source &&
+      Math.abs(one.mtimeMs - last.mtimeMs) <= SAVE_SPAN_MS
+    const saved = parts.filter(({ earlier }) => isOfLastSave(earlier))
+    const beganMs = before.find(isOfLastSave)?.mtimeMs ?? last.mtimeMs
+    const shards = new Set(saved.map(({ path }) => withoutNumbers(nameOf(path))))
+    const present = [...files, ...(source === folder ? [] : (this.references.get(folder) ?? []))]
+    const names = new Set(present.map(({ path }) => nameOf(path)))
+    const renumbered = new Set(
+      saved.flatMap(({ path, earlier }) =>
+        nameOf(path) === nameOf(earlier?.path ?? '') ? [] : seriesOf(path),
+      ),
+    )
+    const isLacking = (one: Reference): boolean => {
+      const { path, size, mtimeMs, isForeign } = one
+      if (!isOfLastSave(one) || size === 0 || isTemporaryPath(path) || isOccasionalPath(path)) return false
+      if ((isForeign && source === '') || names.has(nameOf(path)) || renumbered.has(seriesOf(path)))
+        return false
+      // A file that was written before the others is not due yet, and may never be written again.
+      return source !== folder || mtimeMs >= beganMs || shards.has(withoutNumbers(nameOf(path)))
+    }
+    // A command that has saved twice without a file does not save it every time.
+    const lacksFile =
+      saved.some(({ history }) => history.skippedBytes === undefined) &&
+      (this.references.get(source) ?? []).some(isLacking)
+    const isAwaited = ({ path, earlier, now, isMetadata }: Candidate): boolean =>
+      isOfLastSave(earlier) && !isOccasionalPath(path) && !(now && isMetadata)
+    const failedSeries = new Set(failed.filter(isAwaited).map(({ path }) => seriesOf(path)))
+    // `epoch-4.pt` does not wait for `epoch-5.pt`.
+    const waits = (file: Candidate): boolean =>
+      failedSeries.size > Number(isStepInSeries(file) && failedSeries.has(seriesOf(file.path)))
+    return saved.filter((file) => lacksFile || waits(file))
+  }
+
+  /** The files that form one checkpoint with a failed one: those of a subfolder, and those of a first save. */
+  private listBeside(folder: string, files: readonly Candidate[], failed: readonly Candidate[]): Candidate[] {
+    if (this.moment === 'running') {
+      const isHeld = failed.some((file) => isBusy(file) || isSettled(file))
+      return folder !== '' && isHeld ? [...files] : []
+    }
+    // A new empty file is a flag, unless it was open, or is the last one and has an extension.
+    const newestMs = files.at(-1)?.mtimeMs ?? 0
+    const isFlag = ({ path, size, earlier, mtimeMs, history }: Candidate): boolean =>
+      size === 0 &&
+      !earlier &&
+      history.last?.state !== 'open' &&
+      (mtimeMs < newestMs || !nameOf(path).includes('.'))
+    const torn = failed.filter((file) => !isFlag(file))
+    const isOfOneSave = ({ earlier }: Candidate): boolean => folder !== '' || earlier === undefined
+    return torn.some(isOfOneSave) ? files.filter((file) => isOfOneSave(file) && !isStepInSeries(file)) : []
+  }
+
+  /** The rest of a complete save that the command has begun to overwrite before the submitter had it. */
+  private listUnfetched(folder: string, failed: readonly Candidate[]): Reference[] {
+    const { earlier } = failed.find(({ history }) => history.complete && history.stored !== 'this') ?? {}
+    if (earlier === undefined) return []
+    return (this.references.get(folder) ?? []).filter(
+      ({ path, stored, mtimeMs }) =>
+        this.intact.has(path) &&
+        stored === 'earlier' &&
+        !isOccasionalPath(path) &&
+        Math.abs(mtimeMs - earlier.mtimeMs) <= SAVE_SPAN_MS,
+    )
+  }
+}
+
+/** Whether a file is a save of its own, which a later one in the same folder has followed. */
+const isStepInSeries = ({ path, earlier, hasSuccessor }: Candidate): boolean =>
+  hasSuccessor && parentOf(earlier?.path ?? path) === parentOf(path)

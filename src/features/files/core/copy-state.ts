@@ -27,7 +27,7 @@ export const copyStateSchema = z.object({
   /** When it was last filled, and when its last command ended, by the clock that stamps its files. */
   filledMs: z.number().optional(),
   endedMs: z.number().optional(),
-  /** At this time, the command was running and its complete checkpoints were on disk. */
+  /** Written up to version 0.6: at this time, the command was running and its complete checkpoints were on disk. */
   syncedMs: z.number().optional(),
 })
 export type CopyState = Readonly<z.infer<typeof copyStateSchema>>
@@ -39,7 +39,7 @@ export type CopyEvent = { readonly execution: string } & (
   | { readonly type: 'start' | 'reenter' }
   /** The execution's command has not started, or starts again in the same copy. */
   | { readonly type: 'release' }
-  | { readonly type: 'synced' | 'end'; readonly atMs: number }
+  | { readonly type: 'end'; readonly atMs: number }
   /** A manifest on disk has all results. */
   | { readonly type: 'collected' }
 )
@@ -71,8 +71,6 @@ export function nextCopyState(state: CopyState, event: CopyEvent): CopyState | u
       return phase === 'filling' ? { ...state, phase: 'in_use' } : undefined
     case 'reenter':
       return hasResultsInPlace(state) ? { ...state, phase: 'in_use' } : undefined
-    case 'synced':
-      return phase === 'in_use' ? { ...state, syncedMs: event.atMs } : undefined
     case 'release': {
       if (phase === 'collecting') return undefined
       const hasResults = phase !== 'filling' && (state.isShared === true || isOfAllAttempts(execution))

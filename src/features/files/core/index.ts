@@ -4,7 +4,16 @@
  */
 
 export { mergeAppended } from './appended-lines.ts'
-export { classifyCheckpointFiles } from './checkpoint-files.ts'
+export {
+  type CheckpointFile,
+  type CheckpointForm,
+  type CheckpointHistory,
+  type CheckpointMoment,
+  type CheckpointVerdict,
+  checkpointHistorySchema,
+  judgeCheckpoints,
+} from './checkpoint-files.ts'
+export { INCOMPLETE_FOLDER_NAME, isLogPath } from './checkpoint-names.ts'
 export {
   ALL_ATTEMPTS_LABEL,
   type CachedFolderCopy,

@@ -326,6 +326,10 @@ export class SubmitterFiles implements ResultDownloadService {
     const attempt = of ?? present(record.attempt, 'the attempt of a task that has ended')
     const execution = resultsIdOf(record, attempt)
     const isInterrupted = of !== undefined || !isTaskEndingCause(record.outcome?.cause ?? 'exited')
+    const checkpoint = uploadedFolderOf(record.work)?.checkpoint
+    // The stored checkpoints take the place of incomplete ones, so no poll may still be changing them.
+    if (of === undefined && record.outcome?.files?.stays?.some(({ because }) => because === 'incomplete'))
+      await this.init.catchUp(record)
     const { from } = await requestFileTree(
       this.init,
       attempt.peer,
@@ -334,7 +338,7 @@ export class SubmitterFiles implements ResultDownloadService {
     )
     return this.init.client.call(
       'bringHome',
-      { ...originOf(record, attempt), ...how, isInterrupted, execution, from },
+      { ...originOf(record, attempt), ...how, isInterrupted, checkpoint, execution, from },
       { report },
     )
   }

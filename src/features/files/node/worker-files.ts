@@ -276,10 +276,11 @@ export class WorkerFiles implements TaskFiles {
     const request = {
       execution,
       keptMs: end.cause === 'cancelled' ? LIMITS.cancelledResultsKeptMs : LIMITS.resultsKeptMs,
+      below,
+      hasSucceeded: end.cause === 'exited' && end.exitCode === 0,
       hasExited: hasExitedItself(end),
-      hasCheckpoints: below !== undefined,
+      signalUnixMs: termUnixMs,
       origin: record.work && uploadedFolderOf(record.work)?.origin,
-      saving: below === undefined || termUnixMs === undefined ? undefined : { below, termUnixMs },
       // The node has lost sight of the command, as after a power cut.
       isInterrupted: copy === undefined,
     }
@@ -459,7 +460,8 @@ export class WorkerFiles implements TaskFiles {
             previous: resumes.execution,
           })
         : []
-      if (request.startsLater) await client.call('start', { execution: results })
+      if (checkpoint !== undefined)
+        await client.call('start', { execution: results, checkpoints: { below: checkpoint, isMember } })
       return { ...copy, notices: [...warnings, ...(copy.notices ?? []), ...recent] }
     })
     // git obeys the settings in a repository, so it must not run in that of a guest.

@@ -100,7 +100,7 @@ const paths = z.array(z.string())
 const notices = z.array(z.strictObject({ code: z.string(), text: z.string() }))
 const warnings = { warnings: paths.optional(), warningCodes: paths.optional() }
 
-/** A path that a command created, and that stays on the worker instead of being downloaded. With `hard_link` and `mode`, only that property stays. A `recent` checkpoint comes only with the other results. A `foreign` folder is downloaded, but cannot be deleted. The last three are results that need a word: a whole repository, the large files of new commits, and a file that names the copy. */
+/** A path that a command created, and that stays on the worker instead of being downloaded. With `hard_link` and `mode`, only that property stays. An `incomplete` checkpoint does not get its name, and an `unproven` one only for lack of another. Versions before 0.7 call both `recent`. A `foreign` folder is downloaded, but cannot be deleted. The last three are results that need a word: a whole repository, the large files of new commits, and a file that names the copy. */
 export const pathLeftOnWorkerSchema = z.strictObject({
   path: z.string(),
   because: z.enum([
@@ -114,6 +114,8 @@ export const pathLeftOnWorkerSchema = z.strictObject({
     'hard_link',
     'mode',
     'recent',
+    'incomplete',
+    'unproven',
     'git_failed',
     'unbundled',
     'lfs',
@@ -319,7 +321,14 @@ export const FILES_PROCESS_OPERATIONS = {
       notices: paths.optional(),
     }),
   },
-  start: ofExecution,
+  start: {
+    request: z.strictObject({
+      execution: z.string(),
+      /** The folder of `--checkpoint`, and whether other members of an array write into the same one. */
+      checkpoints: z.strictObject({ below: z.string(), isMember: z.boolean() }).optional(),
+    }),
+    result: z.null(),
+  },
   /** Lets go of the copy of an execution whose command has not started. */
   release: ofExecution,
   /** Notes the refs of git in an execution's copy, so that `collect` finds its commits. */
@@ -400,27 +409,30 @@ export const FILES_PROCESS_OPERATIONS = {
     request: z.strictObject({ execution: z.string(), below: z.string(), previous: z.string() }),
     result: z.array(z.string()),
   },
-  /** On the worker: syncs the checkpoints that a running command has written into the subfolder `below`. */
+  /** On the worker: syncs and judges the checkpoints that a running command has written into the subfolder `below`. */
   saveCheckpoints: {
     request: z.strictObject({ execution: z.string(), below: z.string() }),
     result: z.null(),
   },
   /** Moves what a command has made or changed out of its copy. All its processes must have exited. */
   collect: {
-    /** `hasExited`: the command exited by itself instead of being killed, so its files are complete. */
     request: z.strictObject({
       execution: z.string(),
       keptMs: count.optional(),
+      /** The folder of `--checkpoint`. */
+      below: z.string().optional(),
+      /** The command has exited with code 0, and nothing had asked it to end. */
+      hasSucceeded: z.boolean().optional(),
+      /** The command has exited instead of being killed. */
       hasExited: z.boolean().optional(),
-      hasCheckpoints: z.boolean().optional(),
+      /** When the command was asked to end, if it then needed no KILL. */
+      signalUnixMs: count.optional(),
       /** The machine may have lost its power while the command ran. */
       isInterrupted: z.boolean().optional(),
       /** The folder's path at its user. With it, the results are searched for the paths of the folder. */
       origin: z.string().optional(),
       /** Only a setup has run, ahead of its task. Nobody takes its results. */
       isEarlySetup: z.boolean().optional(),
-      /** The checkpoint folder of a command that ended after TERM and needed no KILL. */
-      saving: z.strictObject({ below: z.string(), termUnixMs: count }).optional(),
     }),
     /** The count and size of the files and links that the command created or changed, and up to 100 paths that it deleted. */
     result: z.strictObject({
@@ -450,6 +462,8 @@ export const FILES_PROCESS_OPERATIONS = {
       isInterrupted: z.boolean().optional(),
       /** The files come from the copy of a command that still runs. */
       isRunning: z.boolean().optional(),
+      /** The folder of `--checkpoint`. The final results get the stored versions of the checkpoints that they lack. */
+      checkpoint: z.string().optional(),
       /** Downloads only the smallest files, up to this size in all. */
       bytesMax: count.optional(),
       deletes: z.boolean(),

@@ -18,6 +18,17 @@ import {
 import { pathLeftOnWorkerSchema } from './operations.ts'
 import { submissionOrderSchema, treeMetadataSchema } from './transfer/wire.ts'
 
+const paths = z.array(z.string()).readonly()
+
+/** The verdict of `judgeCheckpoints` on the results of an ended command, with their paths. */
+const checkpointsAtEndSchema = z.object({
+  /** Files, and the links and folders that would lead to nothing without them. */
+  incomplete: paths,
+  unproven: paths,
+  retained: paths,
+})
+export type CheckpointsAtEnd = Readonly<z.infer<typeof checkpointsAtEndSchema>>
+
 const noticesSchema = z.object({
   about: treeMetadataSchema.optional(),
   snapshot: submissionOrderSchema
@@ -36,7 +47,8 @@ const noticesSchema = z.object({
   hashes: z.array(z.tuple([z.string(), z.string()])).optional(),
   /** Written by version 0.3: the `stat` values that earlier result files had on their worker, four numbers per entry. */
   origins: bytesSchema.optional(),
-  /** Results that were changed after this time may be incomplete. */
+  checkpoints: checkpointsAtEndSchema.optional(),
+  /** In place of `checkpoints`, for a command that began under version 0.6 or earlier: results that were changed after this time may be incomplete. */
   completeUntilMs: z.number().optional(),
   /** The paths that the command wrote but that are left on the worker, not downloaded. */
   stays: z.array(pathLeftOnWorkerSchema).optional(),

@@ -17,7 +17,7 @@ interface Reached {
 const SERVER_KEYS: Record<string, string> = { '4-all-x': 'web', '5-all-x': 'web' }
 const MEMBERS = ['1-7-x', '2-8-x']
 const EVENTS = [...MEMBERS, '3-all-x', ...Object.keys(SERVER_KEYS)].flatMap((execution) =>
-  (['take', 'filled', 'start', 'reenter', 'join', 'release', 'synced', 'end', 'collected'] as const).map(
+  (['take', 'filled', 'start', 'reenter', 'join', 'release', 'end', 'collected'] as const).map(
     (type) => ({ type, execution, atMs: 1, server: SERVER_KEYS[execution] }) as CopyEvent,
   ),
 )

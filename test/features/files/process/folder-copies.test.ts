@@ -26,13 +26,13 @@ test('a copy with a damaged record is not given away, and its results are not ca
   expect(() => new FolderCopies(root).get('first')).toThrow(stateFile('state'))
 })
 
-test('the file of a record does not grow with the time that a command runs', () => {
+test('the file of a record does not grow with the restarts of a command', () => {
   const root = temporaryFolder()
   const copy = take(root, 'first')
   copy.apply({ type: 'start', execution: 'first' })
-  for (let atMs = 0; atMs <= 2000; atMs++) copy.apply({ type: 'synced', execution: 'first', atMs })
+  for (let count = 0; count <= 2000; count++) copy.apply({ type: 'reenter', execution: 'first' })
   expect(statSync(copy.stateFile('state')).size).toBeLessThan(LIMITS.copyStateFileBytesMax + 200)
-  expect(new FolderCopies(root).get('first').state.syncedMs).toBe(2000)
+  expect(new FolderCopies(root).get('first').state.phase).toBe('in_use')
 })
 
 test('the markers of version 0.5 are read without a write, and go with the first one', () => {

@@ -5,11 +5,11 @@
 
 import { lstatSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { CodedError, LIMITS } from '../../../../base/index.ts'
+import { CodedError, LIMITS, NAMED_MAX } from '../../../../base/index.ts'
 import {
+  ancestorFoldersOf,
   type Entry,
   hasResultsInPlace,
-  isAtOrBelow,
   isFile,
   isOfAllAttempts,
   mustCollect,
@@ -19,8 +19,7 @@ import {
 import { isBlank } from '../damage.ts'
 import { listFolderIfExists, readTopMode, setOwnMtime, statIfExists } from '../disk.ts'
 import type { CollectedResults, FilesOpRequest, PathLeftOnWorker } from '../operations.ts'
-import { buildCheckpointTree } from '../store/checkpoints.ts'
-import type { StoredFileTree } from '../tree-manifests.ts'
+import type { CheckpointsAtEnd, StoredFileTree } from '../tree-manifests.ts'
 import { sizeOf } from '../walk.ts'
 import { collectResults, countEmptyFolders, listLostProperties } from './changes.ts'
 import { bundleCommits, forgetRefs } from './commits.ts'
@@ -32,7 +31,6 @@ import type { HeldResults } from './held-results.ts'
 import { trimLostAppends } from './lost-appends.ts'
 import type { RecentResults } from './recent-results.ts'
 import { recordRememberedPaths } from './remembered-paths.ts'
-import { LOG_FILE_PATTERN } from './resumed-files.ts'
 import { discardInterruptedSetup, interruptSetupWithResults, recordWhatSetupMade } from './setup-record.ts'
 
 type Request = FilesOpRequest<'collect'>
@@ -68,7 +66,7 @@ export class ResultCollection {
   }
 
   private async collectInTurn(request: Request): Promise<Results> {
-    const { execution, keptMs = LIMITS.resultsKeptMs, isInterrupted, hasCheckpoints } = request
+    const { execution, keptMs = LIMITS.resultsKeptMs, isInterrupted, below } = request
     const server = this.copies.ofServer(execution)
     if (server !== undefined) return this.leaveServerCopy(server, execution)
     const earlier = this.held.find(execution)
@@ -81,7 +79,7 @@ export class ResultCollection {
       throw new CodedError('files.forgotten', { id: execution })
     }
     // A manifest that calls checkpoints complete must not reach the disk before them.
-    if (hasCheckpoints) await this.baselines.syncChanges(copy)
+    if (below !== undefined) await this.baselines.syncChanges(copy)
     copy.apply({ type: 'end', execution, atMs: copy.touch() })
     // An empty manifest may be from a try at which other members still held the copy.
     const held = earlier === undefined || isEmpty(earlier) ? await this.hold(copy, request) : earlier
@@ -131,10 +129,8 @@ export class ResultCollection {
     return { folder: this.held.treeFolderOf(execution), entries: [], deleted: [] }
   }
 
-  private async hold(
-    copy: FolderCopy,
-    { execution, hasExited, saving, isInterrupted, isEarlySetup, origin }: Request,
-  ): Promise<StoredFileTree> {
+  private async hold(copy: FolderCopy, request: Request): Promise<StoredFileTree> {
+    const { execution, isInterrupted, isEarlySetup, origin } = request
     const folder = this.held.treeFolderOf(execution)
     const { commits, stays: unbundled = [] } = await bundleCommits(copy, execution)
     if (isOfAllAttempts(execution)) this.baselines.discardLatestSetup(copy)
@@ -157,22 +153,16 @@ export class ResultCollection {
     if (left.length > 0) writeKeptPaths(copy, { keep, kept: [...kept, ...left.map(({ path }) => path)] })
     recordWhatSetupMade(copy, entries, this.baselines.indexOf(copy), before.beganMs)
     this.held.setCopyId(execution, copy.id)
-    // The exit code does not show a save after TERM if a shell around the program has died of that signal.
-    const hasSaved =
-      saving !== undefined &&
-      entries
-        .filter(isFile)
-        .some(
-          ({ path, mtimeMs }) =>
-            mtimeMs > saving.termUnixMs && isAtOrBelow(path, saving.below) && !LOG_FILE_PATTERN.test(path),
-        )
-    // The cutoff for judging checkpoints complete. A killed command may have been writing, and a power cut loses what was not synced.
-    const completeUntilMs =
-      hasExited || hasSaved
-        ? Date.now() + LIMITS.checkpointSettledMs
-        : Math.max(copy.state.syncedMs ?? 0, saving?.termUnixMs ?? 0)
+    const damaged = isInterrupted ? listBlankFiles(folder, entries, this.baselines.indexOf(copy)) : []
+    const checkpoints = this.baselines
+      .checkpointsOf(copy)
+      .judgeEnd(request, { folder, entries, deleted: collected.deleted }, before, damaged)
+    const retained = new Set([
+      ...(checkpoints?.retained ?? []),
+      ...ancestorFoldersOf(checkpoints?.retained ?? []),
+    ])
     const named = [
-      ...(saving ? listRecentCheckpoints({ folder, entries }, saving.below, completeUntilMs) : []),
+      ...listDoubtedCheckpoints(entries, checkpoints),
       ...writtenBeside(copy, before.beganMs),
       ...unbundled,
       ...(origin ? recordRememberedPaths(this.copies, copy, { folder, entries }, origin) : []),
@@ -185,26 +175,26 @@ export class ResultCollection {
     return this.held.keep(execution, {
       folder,
       entries,
-      deleted,
+      deleted: deleted.filter((path) => !retained.has(path)),
       about: { ...about, folderTimes, ...(hasTopMode && { topMode }) },
-      completeUntilMs,
+      ...(checkpoints ? { checkpoints } : { completeUntilMs: copy.state.syncedMs }),
       stays: named,
       ...(commits && { commits }),
-      damaged: isInterrupted ? listBlankFiles(folder, entries, this.baselines.indexOf(copy)) : [],
+      damaged,
     })
   }
 }
 
 const isForeign = ({ because }: PathLeftOnWorker): boolean => because === 'foreign'
 
-const isEmpty = ({ entries, deleted, about }: Results): boolean =>
-  entries.length + deleted.length === 0 && about?.topMode === undefined
+const isEmpty = ({ entries, deleted, about, checkpoints }: Results): boolean =>
+  entries.length + deleted.length + (checkpoints?.retained.length ?? 0) === 0 && about?.topMode === undefined
 
-function summarize({ entries, deleted, stays = [], about, commits }: Results): CollectedResults {
+function summarize({ entries, deleted, stays = [], about, commits, checkpoints }: Results): CollectedResults {
   const hasOnlyTopMode = about?.topMode !== undefined && entries.length + deleted.length === 0
   const folders = hasOnlyTopMode ? 1 : countEmptyFolders(entries)
   return {
-    files: entries.filter(({ kind }) => kind !== 'folder').length,
+    files: entries.filter(({ kind }) => kind !== 'folder').length + (checkpoints?.retained.length ?? 0),
     bytes: sizeOf(entries).bytes,
     deleted: deleted.slice(0, LIMITS.deletedNamesMax),
     ...(folders > 0 && { folders }),
@@ -222,21 +212,18 @@ function listBlankFiles(folder: string, entries: readonly Entry[], record: Folde
     .flatMap(({ path, size }) => ((size === 0 ? wasFilled(path) : isBlank(`${folder}/${path}`)) ? path : []))
 }
 
-/** The first checkpoint that was written too shortly before the end to count as complete. */
-function listRecentCheckpoints(
-  results: Pick<StoredFileTree, 'folder' | 'entries'>,
-  below: string,
-  nowMs: number,
+function listDoubtedCheckpoints(
+  entries: readonly Entry[],
+  checkpoints: CheckpointsAtEnd | undefined,
 ): PathLeftOnWorker[] {
-  const { withheld = [] } = buildCheckpointTree({
-    ...results,
-    deleted: [],
-    below,
-    nowMs,
-    open: new Map(),
-  }).about
-  const path = withheld.find((one) => !LOG_FILE_PATTERN.test(one))
-  return path === undefined ? [] : [{ path: `${below}/${path}`, because: 'recent' }]
+  const incomplete = new Set(checkpoints?.incomplete)
+  const files = entries.filter((entry) => isFile(entry) && incomplete.has(entry.path))
+  return [
+    ...files.slice(0, NAMED_MAX).map(({ path }) => ({ path, because: 'incomplete' as const })),
+    ...(checkpoints?.unproven ?? [])
+      .slice(0, NAMED_MAX)
+      .map((path) => ({ path, because: 'unproven' as const })),
+  ]
 }
 
 /** Finds the paths that a command has written beside its folder, such as `../results`. */

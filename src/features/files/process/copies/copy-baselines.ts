@@ -8,6 +8,7 @@ import { WriteBarrier } from '../barrier.ts'
 import { statIfExists } from '../disk.ts'
 import type { TreeMetadata } from '../transfer/wire.ts'
 import { type CopyBaseline, findCopyChanges } from './changes.ts'
+import { CheckpointWatcher } from './checkpoint-watcher.ts'
 import { FolderCopyIndex, type PartialScanScope } from './copy-index.ts'
 import { RunningCopySync } from './copy-sync.ts'
 import { readKeptPaths } from './fill.ts'
@@ -22,6 +23,7 @@ export class CopyBaselines {
   /** A copy keeps its barrier when its index is dropped, or a late batch would seal a newer one. */
   private readonly barriers = new Map<string, WriteBarrier>()
   private readonly syncs = new WeakMap<FolderCopyIndex, RunningCopySync>()
+  private readonly watchers = new WeakMap<FolderCopy, CheckpointWatcher>()
 
   /** @param root the `files` subfolder of the node's data directory. */
   constructor(root: string) {
@@ -63,6 +65,23 @@ export class CopyBaselines {
     const sync = this.syncs.get(record) ?? new RunningCopySync(record.barrier)
     this.syncs.set(record, sync)
     return sync
+  }
+
+  checkpointsOf(copy: FolderCopy): CheckpointWatcher {
+    const watcher = this.watchers.get(copy) ?? new CheckpointWatcher(copy)
+    this.watchers.set(copy, watcher)
+    return watcher
+  }
+
+  /** @param isServed the submitter gets the complete versions now. */
+  pollCheckpoints(copy: FolderCopy, below: string, isServed: boolean): ReturnType<CheckpointWatcher['poll']> {
+    const sync = this.syncOf(copy)
+    return this.checkpointsOf(copy).poll(
+      below,
+      this.read(copy).before,
+      (one) => sync.hasStayedUnchanged(one),
+      isServed,
+    )
   }
 
   syncChanges(copy: FolderCopy): Promise<void> {

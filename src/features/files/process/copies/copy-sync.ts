@@ -1,9 +1,8 @@
 import { LIMITS } from '../../../../base/index.ts'
-import { type Entry, isFile, stampsToNumbers } from '../../core/index.ts'
+import { type Entry, isFile, isLogPath, stampsToNumbers } from '../../core/index.ts'
 import { syncDisk, type WriteBarrier } from '../barrier.ts'
 import { type CopyBaseline, findCopyChanges } from './changes.ts'
 import type { FolderCopy } from './folder-copies.ts'
-import { LOG_FILE_PATTERN } from './resumed-files.ts'
 
 /** A second write within one tick of the kernel's clock can leave the stamps of a file as they are. */
 const TICK_MS = 10
@@ -16,6 +15,8 @@ export class RunningCopySync {
   private synced: ReadonlySet<string> = new Set()
   /** When a poll first saw each current version of a checkpoint file. */
   private firstSeenMs: ReadonlyMap<string, number> = new Map()
+  /** The versions of checkpoint files that are on disk. */
+  private durable: ReadonlySet<string> = new Set()
   private scannedPaths = 0
 
   constructor(barrier: WriteBarrier) {
@@ -38,18 +39,18 @@ export class RunningCopySync {
         .map(versionOf)
         .map((version) => [version, Math.min(this.firstSeenMs.get(version) ?? nowMs, nowMs)]),
     )
-    const due = files
-      .filter(
-        (one) => nowMs - one.mtimeMs >= LIMITS.checkpointSettledMs / 2 && !this.synced.has(versionOf(one)),
-      )
-      .map(({ path }) => path)
-    if (due.some((path) => !LOG_FILE_PATTERN.test(path))) await this.scanAndSync(folder, before)
+    const idle = files.filter((one) => nowMs - one.mtimeMs >= LIMITS.checkpointSettledMs / 2)
+    const due = idle.filter((one) => !this.synced.has(versionOf(one))).map(({ path }) => path)
+    if (due.some((path) => !isLogPath(path))) await this.scanAndSync(folder, before)
     else if (due.length > 0) await this.barrier.add(folder, due).sync()
+    this.durable = new Set(idle.map(versionOf))
   }
 
-  /** A file's own time does not prove that: while ext4 truncates one, it shows the new size with the old time, and is not open yet. */
+  /** Whether a version is on disk, and two polls have seen it. A file's own time does not prove the latter: while ext4 truncates one, it shows the new size with the old time, and is not open yet. */
   hasStayedUnchanged(entry: Entry): boolean {
-    return Date.now() - (this.firstSeenMs.get(versionOf(entry)) ?? Date.now()) >= LIMITS.checkpointObservedMs
+    const version = versionOf(entry)
+    const seenMs = Date.now() - (this.firstSeenMs.get(version) ?? Date.now())
+    return seenMs >= LIMITS.checkpointObservedMs && this.durable.has(version)
   }
 
   private async scanAndSync(folder: string, before: CopyBaseline): Promise<void> {

@@ -2,20 +2,18 @@
 
 import { join } from 'node:path'
 import { CodedError } from '../../../../base/index.ts'
-import { filesOpenForWriting } from '../../../../os/index.ts'
 import {
   type Entry,
-  type FileEntry,
   filterEntries,
   hasResultsInPlace,
   indexByPath,
   inWalkOrder,
   isAtOrBelow,
-  isFile,
   withAncestors,
 } from '../../core/index.ts'
 import { statIfExists } from '../disk.ts'
 import type { FilesOpRequest, FileTreeDescriptor } from '../operations.ts'
+import { judgeCheckpointsByAge } from '../released/checkpoints.ts'
 import { buildCheckpointTree } from '../store/checkpoints.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
 import { walk } from '../walk.ts'
@@ -99,33 +97,18 @@ export class CopyTrees {
     if (held !== undefined && (held.entries.length > 0 || held.about !== undefined)) {
       const entries = filterEntries(held.entries, ({ path }) => isAtOrBelow(path, below))
       const damaged = findDamagedResults({ ...held, entries })
-      return buildCheckpointTree({
-        ...held,
-        // A damaged file counts as still being written, so the submitter keeps its own version.
-        entries: entries.map((one) => (isFile(one) && damaged.has(one.path) ? asBeingWritten(one) : one)),
-        below,
-        nowMs: held.completeUntilMs ?? 0,
-        open: new Map(),
-      })
+      const { incomplete, retained } = held.checkpoints ?? judgeCheckpointsByAge(held, below)
+      // The submitter keeps its own version of a damaged file too.
+      const writing = [...incomplete, ...damaged]
+      return buildCheckpointTree(held, below, { incomplete: writing, writing, retained })
     }
     const copy = this.getIntact(execution)
-    const { folder } = copy
-    const { entries: found, gone } = findCopyChanges(folder, this.baselines.read(copy).before, { below })
-    const entries = this.baselines.withKnownModes(copy, found)
-    for (const { path } of entries) gone.delete(path)
-    const open = entries.length === 0 ? new Map() : filesOpenForWriting(folder)
-    const sync = this.baselines.syncOf(copy)
-    const observed = entries.map((one) =>
-      isFile(one) && !sync.hasStayedUnchanged(one) ? asBeingWritten(one) : one,
-    )
-    return buildCheckpointTree({
-      folder,
-      entries: observed,
-      deleted: [...gone],
+    const { entries, verdict, ...changes } = this.baselines.pollCheckpoints(copy, below, true)
+    return buildCheckpointTree(
+      { ...changes, entries: this.baselines.withKnownModes(copy, [...entries]) },
       below,
-      nowMs: Date.now(),
-      open,
-    })
+      verdict,
+    )
   }
 
   /** Resolves a path of an execution to its location in the folder copy or the stored results. @throws CodedError `files.forgotten` */
@@ -165,8 +148,6 @@ export class CopyTrees {
       : uncollected()
   }
 }
-
-const asBeingWritten = (entry: FileEntry): Entry => ({ ...entry, mtimeMs: Number.POSITIVE_INFINITY })
 
 const uncollected = (): CodedError =>
   new CodedError('files.uncollected', { reason: 'they are still in the copy of the folder' })

@@ -32,6 +32,7 @@ import { readCopyState, writeCopyState } from './state-file.ts'
  *   <id>/.populi/returned       results that were put back after their download
  *   <id>/.populi/remembered     the paths of the folder that its results name (`remembered-paths.ts`)
  *   <id>/.populi/server-files   what an update has to know (`server-copy.ts`)
+ *   <id>/.populi/checkpoints    what the polls have seen of the command's checkpoints (`checkpoint-watcher.ts`)
  *   <id>/.populi/refs-<task>    the refs of git before a command (`commits.ts`)
  */
 export class FolderCopy {
@@ -71,6 +72,7 @@ export class FolderCopy {
       | 'spare'
       | 'part'
       | 'server-files'
+      | 'checkpoints'
       | `refs-${string}`,
   ): string => join(this.root, STATE_FOLDER, name)
 

@@ -11,7 +11,15 @@ import { linkSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { LIMITS } from '../../../../base/index.ts'
 import { replaceFileSync } from '../../../../os/index.ts'
-import { type FileEntry, haveSameStamps, isFile } from '../../core/index.ts'
+import {
+  type FileEntry,
+  haveSameStamps,
+  INCOMPLETE_FOLDER_NAME,
+  indexByPath,
+  inWalkOrder,
+  isFile,
+  withAncestors,
+} from '../../core/index.ts'
 import { WriteBarrier } from '../barrier.ts'
 import { endsInZeros, renameDamaged } from '../damage.ts'
 import { listFolderIfExists, readNonEmptyText, statIfExists } from '../disk.ts'
@@ -77,8 +85,8 @@ export class HeldResults extends TreeManifestStore {
   /** Gives this machine's keeper the results as hard links, which take no space. @returns `undefined` if they are not here, or damaged. */
   linkInto(execution: string, target: string): StoredFileTree | undefined {
     const tree = this.find(execution)
-    if (tree === undefined || (this.copyIdOf(execution) !== LINKED && findDamagedResults(tree).size > 0))
-      return undefined
+    if (tree === undefined || listWithheld(tree).length > 0) return undefined
+    if (this.copyIdOf(execution) !== LINKED && findDamagedResults(tree).size > 0) return undefined
     replaceFileSync(join(this.folderOf(execution), 'place'), LINKED)
     for (const entry of tree.entries) {
       const to = join(target, entry.path)
@@ -97,11 +105,35 @@ export class HeldResults extends TreeManifestStore {
     // A link changes the stamps of its file.
     if (this.copyIdOf(execution) === LINKED) return new ServedTree({ ...tree, tolerates: 'changes' })
     const remains = new Map(Array.from(findDamagedResults(tree), (path) => [path, `${folder}/${path}`]))
-    return new ServedTree({
-      folder,
-      deleted,
-      ...renameDamaged({ ...tree, locate: (entry) => entry }, remains),
-    })
+    return new ServedTree({ folder, deleted, ...renameDamaged(setIncompleteAside(tree), remains) })
+  }
+}
+
+/** The paths at which the results lack a checkpoint that the submitter may have. */
+const listWithheld = ({ checkpoints }: StoredFileTree): string[] =>
+  checkpoints ? [...checkpoints.incomplete, ...checkpoints.retained] : []
+
+/** Lists incomplete checkpoints in a folder of their own. */
+function setIncompleteAside(tree: StoredFileTree): Parameters<typeof renameDamaged>[0] {
+  const { folder, entries, about, checkpoints } = tree
+  const [withheld, incomplete] = [listWithheld(tree), new Set(checkpoints?.incomplete)]
+  if (withheld.length === 0) return { entries, about, locate: (entry) => entry }
+  const aside = new Map(
+    entries
+      .filter(
+        (entry) =>
+          isFile(entry) &&
+          incomplete.has(entry.path) &&
+          statIfExists(`${folder}/${entry.path}`)?.size === entry.size,
+      )
+      .map((entry) => [`${INCOMPLETE_FOLDER_NAME}/${entry.path}`, entry]),
+  )
+  const renamed = withAncestors(Array.from(aside, ([path, entry]) => ({ ...entry, path })))
+  const named = entries.filter(({ path }) => !incomplete.has(path))
+  return {
+    entries: inWalkOrder(indexByPath([...named, ...renamed]).values()),
+    about: { ...about, withheld },
+    locate: (entry) => (aside.has(entry.path) ? `${folder}/${aside.get(entry.path)?.path}` : entry),
   }
 }
 

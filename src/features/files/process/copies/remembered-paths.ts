@@ -6,7 +6,8 @@ import { type Entry, isFile, pickSmallestWithinBudget } from '../../core/index.t
 import { readNonEmptyText } from '../disk.ts'
 import type { PathLeftOnWorker } from '../operations.ts'
 import type { FolderCopies, FolderCopy } from './folder-copies.ts'
-import { LOG_FILE_PATTERN } from './resumed-files.ts'
+
+const LOG_FILE_PATTERN = /\.(csv|tsv|log|jsonl)$|\.tfevents\./
 
 const readOwn = ({ stateFile }: FolderCopy): string[] =>
   readNonEmptyText(stateFile('remembered'))?.split('\0') ?? []

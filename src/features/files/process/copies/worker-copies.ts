@@ -104,8 +104,9 @@ export class WorkerCopies {
   }
 
   /** From here on the copy owes its results, also after a power cut. */
-  async start({ execution }: FilesOpRequest<'start'>): Promise<null> {
+  async start({ execution, checkpoints }: FilesOpRequest<'start'>): Promise<null> {
     const copy = this.copies.get(execution)
+    this.baselines.checkpointsOf(copy).begin(checkpoints, () => this.baselines.read(copy).before)
     copy.apply({ type: 'start', execution })
     await copy.syncState()
     return null
@@ -172,7 +173,7 @@ export class WorkerCopies {
     const left = this.held.find(previous)
     if (left === undefined) return []
     const copy = this.copies.get(execution)
-    const warnings = await restoreRecentCheckpoints(copy.folder, left, below, findDamagedResults(left))
+    const warnings = await restoreRecentCheckpoints(copy.folder, left, below)
     await this.baselines.syncChanges(copy)
     return warnings
   }
@@ -180,10 +181,10 @@ export class WorkerCopies {
   /** Does nothing once the execution has ended. */
   async saveCheckpoints({ execution, below }: FilesOpRequest<'saveCheckpoints'>): Promise<null> {
     const copy = this.copies.of(execution)
-    const event = { type: 'synced', execution, atMs: Date.now() } as const
-    if (!copy?.allows(event)) return null
+    const isRunning = (): boolean => copy?.state.phase === 'in_use' && copy.state.holders.includes(execution)
+    if (copy === undefined || !isRunning()) return null
     await this.baselines.syncOf(copy).syncCheckpoints(copy, this.baselines.read(copy).before, below)
-    if (copy.allows(event)) copy.apply(event)
+    if (isRunning()) this.baselines.pollCheckpoints(copy, below, false)
     return null
   }
 
@@ -194,7 +195,8 @@ export class WorkerCopies {
     const copy = this.copies.at(this.held.copyIdOf(execution))
     const held = copy && this.held.find(execution)
     if (copy !== undefined && held !== undefined) {
-      const files = held.entries.filter(isFile)
+      const incomplete = new Set(held.checkpoints?.incomplete)
+      const files = held.entries.filter(isFile).filter(({ path }) => !incomplete.has(path))
       // An execution that still waits for its whole list has not looked at the copy yet.
       const isUntouched = (holder: string): boolean =>
         this.greetings.has(holder) && this.greetings.get(holder)?.wishes.changes === undefined

@@ -17,7 +17,9 @@ import {
   encodeManifest,
   filterEntries,
   findDatabaseOfJournal,
+  INCOMPLETE_FOLDER_NAME,
   indexByPath,
+  isAtOrBelow,
   isFile,
   isJournalOfResult,
   isMachineSpecificName,
@@ -91,13 +93,12 @@ export class Downloads {
     const staging = this.openStaging(request.folder, name)
     const id = kind === 'interim' ? randomUUID() : hashedName(request.execution)
     const describe = (came: Arrived): Result => this.describe(request, kind, id, came)
-    const came = await this.download(request, staging, running, (told) => ({
-      ...told,
-      about: told.about && {
-        ...told.about,
-        result: encodeResult(describe({ ...told, entries: told.placed.entries })),
-      },
-    })).catch(async (thrown: unknown) => {
+    const came = await this.download(request, staging, running, async (told) => {
+      const entries =
+        kind === 'final' ? await this.checkpoints.addToResults(request, staging, told) : told.placed.entries
+      const about = told.about && { ...told.about, result: encodeResult(describe({ ...told, entries })) }
+      return { ...told, placed: { entries }, about }
+    }).catch(async (thrown: unknown) => {
       // A keeper that has run the task itself needs no second copy.
       const mayLink =
         kind !== 'interim' &&
@@ -277,12 +278,12 @@ export class Downloads {
     { from, label }: Pick<ResultDownloadRequest, 'from' | 'label'>,
     staging: DownloadStagingArea,
     running: FilesOperationContext,
-    annotate = (told: SourceTreeInfo): SourceTreeInfo => told,
+    annotate = async (told: SourceTreeInfo): Promise<Parameters<DownloadStagingArea['finish']>[0]> => told,
   ): Promise<Arrived> {
     try {
       return (
         staging.complete ??
-        (await staging.finish(annotate(await downloadTree(from, staging, label, running))))
+        (await staging.finish(await annotate(await downloadTree(from, staging, label, running))))
       )
     } catch (thrown) {
       const mayHelp =
@@ -340,8 +341,11 @@ export class Downloads {
       sync: () => Promise<void>,
     ): Promise<Receipt> => {
       const result = { ...described, mayOverlap: earlier.some(({ kind }) => kind !== 'final') }
-      const entries = came.entries.map((entry) => (isFile(entry) ? { ...entry, isFresh: false } : entry))
       const isKept = store.isKept(folder)
+      const { named, incomplete } = isKept
+        ? { named: came.entries }
+        : this.saveIncomplete(result.task, staging, came.entries, label)
+      const entries = named.map((entry) => (isFile(entry) ? { ...entry, isFresh: false } : entry))
       using _held = store.hold(entries)
       if (isKept || isInputOfLaterTasks(result)) await this.storeContent(entries, staging, label, isKept)
       const task = [result.task, result.submission].find((id) => store.has(id))
@@ -371,7 +375,12 @@ export class Downloads {
       const { deduplicated, ...others } = placed
       // A repeat is meant to make the same files again.
       const isRepeat = deduplicated !== undefined && store.submissions.find(String(result.task))?.isRepeat
-      const receipt = { ...(isRepeat ? others : placed), ...removed, beside: [...damaged, ...placed.beside] }
+      const receipt = {
+        ...(isRepeat ? others : placed),
+        ...removed,
+        ...(incomplete && { incomplete }),
+        beside: [...damaged, ...placed.beside],
+      }
       // A logged result is never placed again, so the log must not reach the disk before the files do.
       await sync()
       const state = isKept ? 'pending' : staging.id.startsWith(FROM_KEEPER) ? 'relayed' : 'placed'
@@ -394,6 +403,36 @@ export class Downloads {
       return abridgeReceipt(receipt)
     })
     return accepted.finally(() => this.accepting.delete(staging.folder))
+  }
+
+  /** Saves incomplete checkpoints as displaced files. One that does not fit there stays among the results, under the name that it was sent with. */
+  private saveIncomplete(
+    task: string,
+    staging: DownloadStagingArea,
+    entries: readonly Entry[],
+    label: string,
+  ): { named: readonly Entry[]; incomplete?: string[] } {
+    const isAside = ({ path }: Entry): boolean => isAtOrBelow(path, INCOMPLETE_FOLDER_NAME)
+    if (!entries.some(isAside)) return { named: entries }
+    const { displaced } = this.store
+    const saved = new Map<string, string | undefined>()
+    for (const [at, local] of withLocalEntryNames(staging.folder, entries, label).entries()) {
+      const entry = entries[at]
+      if (!isFile(entry) || !isAside(entry)) continue
+      const [path, from] = [relative(INCOMPLETE_FOLDER_NAME, local.path), `${staging.folder}/${local.path}`]
+      // An interrupted run may have moved it already.
+      saved.set(
+        entry.path,
+        statIfExists(from) ? displaced.save(task, path, from) : join(displaced.root, task, path),
+      )
+    }
+    const staying = new Set(
+      filterEntries(entries, ({ path }) => saved.has(path) && saved.get(path) === undefined),
+    )
+    return {
+      named: entries.filter((entry) => !isAside(entry) || staying.has(entry)),
+      incomplete: Array.from(saved, ([sent, location]) => location ?? sent),
+    }
   }
 
   private listLogged(folder: string, ...tasks: string[]): LoggedResult[] {

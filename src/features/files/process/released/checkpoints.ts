@@ -4,13 +4,14 @@ import { lstatSync, readdirSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import { filesOpenForWriting, makeFolderSync, replaceFileSync, syncPathSync } from '../../../../os/index.ts'
-import { isAtOrBelow, isFile } from '../../core/index.ts'
+import { isAtOrBelow, isFile, isLogPath } from '../../core/index.ts'
 import { endsInZeros } from '../damage.ts'
 import { listFolderIfExists, statIfExists, unlessMissing } from '../disk.ts'
 import type { FilesOpRequest, FilesOpResult } from '../operations.ts'
 import { copyTree } from '../transfer/copy.ts'
 import type { FilesOperationContext } from '../transfer/transfer.ts'
 import { TransferredTreeRecord } from '../transfer/tree-record.ts'
+import type { CheckpointsAtEnd, StoredFileTree } from '../tree-manifests.ts'
 import { walk } from '../walk.ts'
 
 /** Downloads one checkpoint. @param store the folder with the checkpoints of its task. */
@@ -51,6 +52,18 @@ export function setDamagedCheckpointsAside(store: string): string[] {
     replaceFileSync(at('checked'), '')
   }
   return listFolderIfExists(at('damaged')).filter((name) => !statIfExists(at('complete', name)))
+}
+
+/** Versions up to 0.6 kept no record of their polls, so only the age of a file at the last one is known. */
+export function judgeCheckpointsByAge(
+  { entries, completeUntilMs = 0 }: StoredFileTree,
+  below: string,
+): CheckpointsAtEnd {
+  const incomplete = entries
+    .filter(isFile)
+    .filter(({ path }) => isAtOrBelow(path, below) && !isLogPath(path))
+    .filter(({ size, mtimeMs }) => size === 0 || completeUntilMs - mtimeMs < LIMITS.checkpointSettledMs)
+  return { incomplete: incomplete.map(({ path }) => path), unproven: [], retained: [] }
 }
 
 /** Lists each direct entry of `folder` that is idle and not open for writing. Its `stamp` changes with its content. */

@@ -1,67 +1,67 @@
 /** Stores the checkpoints of running tasks on their submitter. Each file has one complete version, which is only ever replaced as a whole. */
 
-import { readdirSync, rmdirSync, rmSync } from 'node:fs'
-import { join } from 'node:path'
+import { constants, lstatSync, readdirSync, rmdirSync, rmSync } from 'node:fs'
+import { cp } from 'node:fs/promises'
+import { join, relative } from 'node:path'
 import { CodedError } from '../../../../base/index.ts'
-import { makeFolderSync, replaceFileSync, type WriteModeByPath } from '../../../../os/index.ts'
+import { makeFolderSync, replaceFileSync } from '../../../../os/index.ts'
 import {
-  classifyCheckpointFiles,
+  ancestorFoldersOf,
+  type CheckpointVerdict,
   type Entry,
   filterEntries,
+  indexByPath,
+  inWalkOrder,
   isFile,
   linkStaysInside,
+  withAncestors,
 } from '../../core/index.ts'
 import { escapeIdAsFolderName, readNonEmptyText, removeTree, statIfExists } from '../disk.ts'
-import type { FilesOpRequest } from '../operations.ts'
+import type { FilesOpRequest, ResultDownloadRequest } from '../operations.ts'
 import { setDamagedCheckpointsAside } from '../released/checkpoints.ts'
 import { copyTree } from '../transfer/copy.ts'
+import { splitUnsupportedLinks, withLocalEntryNames } from '../transfer/disk-features.ts'
 import { buildTreeFromPath } from '../transfer/path-tree.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
+import type { DownloadStagingArea } from '../transfer/staging.ts'
 import type { FilesOperationContext, SourceTreeInfo } from '../transfer/transfer.ts'
-import { walk } from '../walk.ts'
+import { fileEntry, walk } from '../walk.ts'
 
 interface Made {
   readonly folder: string
   /** The entries that an execution has written; `deleted` lists those that it has deleted. */
   readonly entries: readonly Entry[]
   readonly deleted: readonly string[]
-  readonly below: string
-  /** The latest time at which the command is known to have been running. File idle times are measured up to it. */
-  readonly nowMs: number
-  readonly open: WriteModeByPath
 }
 
-/** On the worker: the tree of complete checkpoints, with paths relative to the checkpoint folder. */
-export function buildCheckpointTree({ folder, entries: all, deleted, below, nowMs, open }: Made): ServedTree {
+/** On the worker: the tree of complete checkpoints, with paths relative to the checkpoint folder `below`. */
+export function buildCheckpointTree(
+  { folder, entries: all, deleted }: Made,
+  below: string,
+  { incomplete, writing, retained }: Pick<CheckpointVerdict, 'incomplete' | 'writing' | 'retained'>,
+): ServedTree {
   const isInside = (path: string): boolean => path.startsWith(`${below}/`)
   const inside = (path: string): string => path.slice(below.length + 1)
+  const [isIncomplete, isRetained] = [new Set(incomplete), new Set(retained)]
+  // A link such as `latest` must not be served before its target is complete.
+  const isServed = (entry: Entry): boolean =>
+    !isIncomplete.has(`${below}/${entry.path}`) &&
+    (entry.kind !== 'link' || (writing.length === 0 && linkStaysInside(entry.path, entry.target)))
   const entries = all
     .filter(({ path }) => isInside(path))
     .map((entry) => ({ ...entry, path: inside(entry.path) }))
-  const root = join(folder, below)
-  const files = entries.filter((entry) => entry.kind === 'file')
-  const { complete, writing } = classifyCheckpointFiles(
-    files.map(({ path, mtimeMs }) => ({
-      path,
-      idleMs: nowMs - mtimeMs,
-      open: open.get(`${root}/${path}`),
-      ageMs: nowMs - (statIfExists(`${root}/${path}`)?.birthtimeMs || nowMs),
-    })),
-  )
-  // A link such as `latest` must not be served before its target is complete.
-  const isServed = (entry: Entry): boolean =>
-    entry.kind === 'link'
-      ? writing.length === 0 && linkStaysInside(entry.path, entry.target)
-      : complete.has(entry.path)
   const withheld = entries
     .filter((entry) => entry.kind !== 'folder' && !isServed(entry))
     .map(({ path }) => path)
   return new ServedTree({
-    folder: root,
+    folder: join(folder, below),
     within: folder,
     entries: filterEntries(entries, isServed),
-    deleted: deleted.filter(isInside).map(inside),
-    about: { withheld, writing },
+    deleted: deleted.filter((path) => isInside(path) && !isRetained.has(path)).map(inside),
+    about: {
+      withheld: [...withheld, ...retained.filter(isInside).map(inside)],
+      writing: writing.filter(isInside).map(inside),
+    },
   })
 }
 
@@ -127,6 +127,42 @@ export class Checkpoints {
     if (!statIfExists(folder) || readdirSync(folder).length === 0)
       throw new CodedError('files.forgotten', { id: task })
     return folder
+  }
+
+  /**
+   * Adds the stored versions of the checkpoints that a worker has withheld from its results.
+   * @returns the entries of the results, with those.
+   */
+  async addToResults(
+    { task, checkpoint: below, label }: ResultDownloadRequest,
+    staging: DownloadStagingArea,
+    { placed, about: { withheld = [] } = {} }: SourceTreeInfo,
+  ): Promise<readonly Entry[]> {
+    const stored = join(this.folderOf(task), 'complete')
+    if (below === undefined || withheld.length === 0 || !statIfExists(stored)) return placed.entries
+    setDamagedCheckpointsAside(this.folderOf(task))
+    const [results, wanted] = [indexByPath(placed.entries), new Set(withheld)]
+    const isFree = (path: string): boolean =>
+      !results.has(path) &&
+      [...ancestorFoldersOf([path])].every((one) => (results.get(one)?.kind ?? 'folder') === 'folder')
+    const found = walk(stored)
+      .map((entry) => ({ ...entry, path: `${below}/${entry.path}` }))
+      .filter(({ kind, path }) => kind !== 'folder' && wanted.has(path) && isFree(path))
+    const added = new Set<Entry>(splitUnsupportedLinks(staging.folder, found)[0])
+    const all = inWalkOrder(indexByPath([...withAncestors([...added]), ...placed.entries]).values())
+    const local = withLocalEntryNames(staging.folder, all, label)
+    for (const [at, entry] of all.entries()) {
+      if (!added.has(entry)) continue
+      const to = join(staging.folder, local[at]?.path ?? entry.path)
+      await cp(join(stored, relative(below, entry.path)), to, {
+        preserveTimestamps: true,
+        verbatimSymlinks: true,
+        mode: constants.COPYFILE_FICLONE,
+      })
+      if (isFile(entry)) all[at] = fileEntry(lstatSync(to), entry.path, Date.now())
+    }
+    await staging.sync(local)
+    return all
   }
 
   forget(task: string): void {

@@ -20,6 +20,7 @@ import {
   FolderUploadRules,
   hasChangedMode,
   IgnoreFile,
+  INCOMPLETE_FOLDER_NAME,
   indexByPath,
   inWalkOrder,
   isAtOrBelow,
@@ -264,6 +265,7 @@ export function buildResultLayer(
   const seen = decodeBase(result)
   const isTaken = (path: string): boolean =>
     !path.split('/').some((name) => isRepositoryName(name) || name === STATE_FOLDER_NAME) &&
+    !isAtOrBelow(path, INCOMPLETE_FOLDER_NAME) &&
     !about?.keep?.some((root) => isAtOrBelow(path, root))
   const entries = indexByPath(decodeManifest(result.manifest).filter(({ path }) => isTaken(path)))
   const haveSameContent = (current: FileEntry, entry: FileEntry): boolean => {

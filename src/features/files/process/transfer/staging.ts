@@ -65,7 +65,13 @@ export class DownloadStagingArea {
   }
 
   /** Syncs the download and marks it as complete, so that a retry does not fetch it again. */
-  async finish({ placed, deleted, about }: SourceTreeInfo): Promise<StoredFileTree> {
+  async finish({
+    placed,
+    deleted,
+    about,
+  }: Pick<SourceTreeInfo, 'deleted' | 'about'> & {
+    readonly placed: Pick<StoredFileTree, 'entries'>
+  }): Promise<StoredFileTree> {
     const tree = this.trees.keep(this.id, { folder: this.folder, entries: placed.entries, deleted, about })
     await this.barrier.add(dirname(this.root), [STATE_FOLDER_NAME]).seal(this.trees.fileOf(this.id)).sync()
     return tree

@@ -1,0 +1,30 @@
+/** What the path of a file in a checkpoint folder says about it. Paths are relative to that folder. */
+import { nameOf } from './entry.ts'
+
+/** A worker sends incomplete checkpoints in this folder of the results, so that receivers of every version keep their complete ones. */
+export const INCOMPLETE_FOLDER_NAME = 'incomplete-checkpoints.from-populi'
+
+const LOG =
+  /\.(csv|tsv|log|jsonl|out|err)$|\.tfevents\.|^logs?(\.txt)?$|\.(db|sqlite3?)(-wal|-shm|-journal)?$/
+const TEMPORARY = /(^|[./_-])tmp|\.(temp|part|partial|lock|pid)$|~$/
+const MARKER = /^[._]|done|success|complete|finish|ready|commit|\bok\b/i
+const OCCASIONAL = /best|config|hparams|args/i
+/** A number after one of these words names a run or a shard. Any other number counts the saves. */
+const NUMBER = /((?:seed|run|fold|trial|version|member|shard|part|rank|-of)[_=-]?\d+|\d+(?=-of-))|\d+/gi
+
+/** A log is useful however far it was written, and so is a database with its journal. */
+export const isLogPath = (path: string): boolean => LOG.test(nameOf(path))
+
+export const isTemporaryPath = (path: string): boolean => TEMPORARY.test(path)
+
+/** A marker is meant to be empty. */
+export const isMarkerPath = (path: string): boolean => MARKER.test(nameOf(path))
+
+/** Whether a save may well leave this file out. */
+export const isOccasionalPath = (path: string): boolean => OCCASIONAL.test(nameOf(path))
+
+/** What successive checkpoints such as `epoch-3.pt` and `epoch-4.pt` share. */
+export const seriesOf = (path: string): string => path.replace(NUMBER, (_, kept?: string) => kept ?? '0')
+
+/** What the shards of one checkpoint share too. */
+export const withoutNumbers = (path: string): string => path.replace(/\d+/g, '0')

@@ -1,0 +1,213 @@
+/** Gathers the facts about the checkpoint folder of a copy, asks `judgeCheckpoints`, and keeps what the polls have seen on disk. */
+import { rmSync } from 'node:fs'
+import { posix } from 'node:path'
+import { z } from 'zod'
+import { decode, encode, tryOrUndefined } from '../../../../base/index.ts'
+import { filesOpenForWriting, replaceFileSync, type WriteModeByPath } from '../../../../os/index.ts'
+import {
+  ancestorFoldersOf,
+  type CheckpointFile,
+  type CheckpointForm,
+  type CheckpointHistory,
+  type CheckpointMoment,
+  type CheckpointVerdict,
+  checkpointHistorySchema,
+  type Entry,
+  type FileEntry,
+  isAtOrBelow,
+  isFile,
+  isLogPath,
+  judgeCheckpoints,
+  parentOf,
+  pathsOf,
+} from '../../core/index.ts'
+import { decodeFileIfValid, statIfExists } from '../disk.ts'
+import type { FilesOpRequest } from '../operations.ts'
+import type { CheckpointsAtEnd } from '../tree-manifests.ts'
+import { type CopyBaseline, findCopyChanges } from './changes.ts'
+import { readCheckpointForm } from './checkpoint-forms.ts'
+import type { FolderCopy } from './folder-copies.ts'
+
+const recordSchema = z.object({
+  below: z.string(),
+  isMember: z.boolean(),
+  /** Without the uploaded files that the command has not touched. */
+  histories: z.array(z.tuple([z.string(), checkpointHistorySchema])),
+})
+type WatchRecord = z.infer<typeof recordSchema>
+
+/** The changes of a copy, with paths relative to its folder. */
+interface Changes {
+  readonly folder: string
+  readonly entries: readonly Entry[]
+  readonly deleted: readonly string[]
+}
+
+export class CheckpointWatcher {
+  private readonly copy: FolderCopy
+  private record: WatchRecord | undefined
+  private written: Uint8Array = new Uint8Array()
+
+  constructor(copy: FolderCopy) {
+    this.copy = copy
+    this.record = decodeFileIfValid(this.file, (bytes) =>
+      decode(recordSchema, bytes, 'record of checkpoints'),
+    )
+  }
+
+  private get file(): string {
+    return this.copy.stateFile('checkpoints')
+  }
+
+  /** Call this before a command starts. The checkpoints that it finds are complete. */
+  begin(checkpoints: FilesOpRequest<'start'>['checkpoints'], readBaseline: () => CopyBaseline): void {
+    this.record = undefined
+    if (checkpoints === undefined) return rmSync(this.file, { force: true })
+    const { below } = checkpoints
+    const restored = findCopyChanges(this.copy.folder, readBaseline(), { below }).entries
+    const histories = restored
+      .filter(isFile)
+      .map(({ path, size, mtimeMs, ino }): WatchRecord['histories'][number] => [
+        path,
+        { complete: { size, mtimeMs, ino }, stored: 'this' },
+      ])
+    this.record = { ...checkpoints, histories }
+    this.written = encode(this.record)
+    replaceFileSync(this.file, this.written)
+  }
+
+  /**
+   * Judges the checkpoints of a running command.
+   * @param isObserved whether a version has stayed unchanged between two polls, and is on disk.
+   * @param isServed the submitter gets the complete versions now.
+   */
+  poll(
+    below: string,
+    before: CopyBaseline,
+    isObserved: (entry: FileEntry) => boolean,
+    isServed: boolean,
+  ): Changes & { readonly verdict: CheckpointVerdict } {
+    const { folder } = this.copy
+    const { entries, gone } = findCopyChanges(folder, before, { below })
+    for (const { path } of entries) gone.delete(path)
+    const changes = { folder, entries, deleted: [...gone] }
+    const nowMs = Date.now()
+    let open: WriteModeByPath | undefined
+    const files = entries.filter(isFile).map((entry): CheckpointFile => {
+      const { path } = entry
+      open ??= filesOpenForWriting(folder)
+      const now = {
+        idleMs: isObserved(entry) ? nowMs - entry.mtimeMs : 0,
+        ageMs: nowMs - (statIfExists(`${folder}/${path}`)?.birthtimeMs || nowMs),
+        open: open.get(`${folder}/${path}`),
+      }
+      return { ...entry, now, form: readFormOnce(`${folder}/${path}`) }
+    })
+    const verdict = this.judge('running', below, files, changes, before)
+    const [incomplete, present] = [new Set(verdict.incomplete), new Set(files.map(({ path }) => path))]
+    const histories = [...verdict.histories]
+      .filter(([path]) => present.has(path) || !before.placed.has(path))
+      .map(([path, history]): WatchRecord['histories'][number] => [
+        path,
+        isServed && path !== below && present.has(path) && !incomplete.has(path)
+          ? { ...history, stored: 'this' }
+          : history,
+      ])
+    this.save({ below, isMember: this.record?.isMember ?? false, histories })
+    return { ...changes, verdict }
+  }
+
+  /** Judges the results of an ended command. It writes nothing, so a collection can be repeated. */
+  judgeEnd(
+    {
+      below = this.record?.below,
+      hasSucceeded,
+      hasExited,
+      signalUnixMs,
+      isInterrupted,
+    }: FilesOpRequest<'collect'>,
+    results: Changes,
+    before: CopyBaseline,
+    damaged: readonly string[],
+  ): CheckpointsAtEnd | undefined {
+    if (below === undefined) return undefined
+    const isDamaged = new Set(damaged)
+    const entries = results.entries.filter(({ path }) => isAtOrBelow(path, below))
+    const files = entries.filter(isFile).map(
+      (entry): CheckpointFile => ({
+        ...entry,
+        form: isDamaged.has(entry.path) ? () => 'cut' : readFormOnce(`${results.folder}/${entry.path}`),
+      }),
+    )
+    // The exit code does not show a handler of the signal if a shell around the program has died of it.
+    const hasHandled = files.some(
+      ({ path, mtimeMs }) => mtimeMs > (signalUnixMs ?? mtimeMs) && !isLogPath(path),
+    )
+    const failure = hasExited || hasHandled ? 'exited' : 'killed'
+    const moment = isInterrupted ? 'lost' : hasSucceeded ? 'succeeded' : failure
+    const { incomplete, unproven, retained } = this.judge(moment, below, files, results, before)
+    const dangling = moment === 'succeeded' ? [] : listDangling(entries, new Set(incomplete), before, below)
+    return { incomplete: [...incomplete, ...dangling], unproven, retained }
+  }
+
+  private judge(
+    moment: CheckpointMoment,
+    below: string,
+    files: readonly CheckpointFile[],
+    { deleted }: Changes,
+    { placed }: CopyBaseline,
+  ): CheckpointVerdict {
+    const isForeign = this.record?.isMember === true
+    const uploaded = [...placed].flatMap(([path, { size, mtimeMs, ino }]): [string, CheckpointHistory][] =>
+      isAtOrBelow(path, below)
+        ? [[path, { complete: { size, mtimeMs, ino }, stored: 'this', isForeign }]]
+        : [],
+    )
+    const histories = new Map([...uploaded, ...(this.record?.below === below ? this.record.histories : [])])
+    const [present, isDeleted] = [new Set(files.map(({ path }) => path)), new Set(deleted)]
+    const isGone = (path: string): boolean => (placed.has(path) ? isDeleted.has(path) : !present.has(path))
+    return judgeCheckpoints({
+      moment,
+      below,
+      files,
+      histories,
+      gone: new Set([...histories.keys()].filter(isGone)),
+    })
+  }
+
+  private save(record: WatchRecord): void {
+    this.record = record
+    const bytes = encode(record)
+    if (Buffer.compare(bytes, this.written) === 0) return
+    // Checkpoints must also leave a full disk. With an older record, the rule only trusts fewer versions.
+    tryOrUndefined(() => {
+      replaceFileSync(this.file, bytes)
+      this.written = bytes
+    })
+  }
+}
+
+/** The new folders without a complete file, and the links to what is left out. A program would take either for its newest checkpoint. */
+function listDangling(
+  entries: readonly Entry[],
+  incomplete: ReadonlySet<string>,
+  { folders }: CopyBaseline,
+  below: string,
+): string[] {
+  const complete = entries.filter((entry) => entry.kind !== 'folder' && !incomplete.has(entry.path))
+  const needed = new Set([below, ...(folders ?? []), ...ancestorFoldersOf(pathsOf(complete))])
+  const empty = new Set(pathsOf(entries.filter(({ kind, path }) => kind === 'folder' && !needed.has(path))))
+  const links = complete.filter((entry) => {
+    const target = entry.kind === 'link' ? posix.join(parentOf(entry.path), entry.target, '.') : ''
+    return incomplete.has(target) || empty.has(target)
+  })
+  return [...empty, ...pathsOf(links)]
+}
+
+function readFormOnce(location: string): () => CheckpointForm {
+  let read: { readonly form: CheckpointForm } | undefined
+  return () => {
+    read ??= { form: readCheckpointForm(location) }
+    return read.form
+  }
+}

@@ -1,0 +1,189 @@
+import { expect, test } from 'vitest'
+import { LIMITS } from '../../../../src/base/index.ts'
+import {
+  type CheckpointFile,
+  type CheckpointForm,
+  type CheckpointHistory,
+  type CheckpointMoment,
+  judgeCheckpoints,
+} from '../../../../src/features/files/core/index.ts'
+
+type Write = number | { size: number; form?: CheckpointForm; open?: 'writes' | 'appends'; isNew?: true }
+
+/** A command that writes into `ck`, and the polls of its worker. */
+class Training {
+  private readonly files = new Map<string, Omit<CheckpointFile, 'now'> & { open?: 'writes' | 'appends' }>()
+  private histories: ReadonlyMap<string, CheckpointHistory> = new Map()
+  private nowMs = 1e6
+
+  write(files: Record<string, Write | 'deleted'>) {
+    for (const [name, given] of Object.entries(files)) {
+      const path = `ck/${name}`
+      const old = this.files.get(path)
+      this.files.delete(path)
+      if (given === 'deleted') continue
+      const { form, isNew, ...rest } =
+        typeof given === 'number' ? ({ size: given } as Exclude<Write, number>) : given
+      const mtimeMs = ++this.nowMs
+      this.files.set(path, { ...rest, path, mtimeMs, ino: (!isNew && old?.ino) || mtimeMs, form: () => form })
+    }
+    return this
+  }
+
+  /** @param isFetched the submitter is on. */
+  poll(afterMs: number = LIMITS.checkpointSettledMs, isFetched = true) {
+    this.nowMs += afterMs
+    const { histories, incomplete } = this.judge('running')
+    const isSent = (path: string) => isFetched && !incomplete.includes(path)
+    this.histories = new Map(
+      [...histories].map(([path, one]) => [path, isSent(path) ? { ...one, stored: 'this' } : one]),
+    )
+    return this
+  }
+
+  /** The verdict as text: `-` marks what is incomplete, `?` what is unproven, and `+` what is retained. */
+  at(moment: CheckpointMoment, afterMs = 0) {
+    this.nowMs += afterMs
+    const { incomplete, unproven, retained } = this.judge(moment)
+    return Object.entries({ '-': incomplete, '?': unproven, '+': retained })
+      .flatMap(([mark, paths]) => paths.map((path) => mark + path.slice('ck/'.length)).sort())
+      .join(' ')
+  }
+
+  private judge(moment: CheckpointMoment) {
+    const files = [...this.files.values()].map(({ open, ...file }) => {
+      const idleMs = this.nowMs - file.mtimeMs
+      return { ...file, ...(moment === 'running' && { now: { idleMs, ageMs: idleMs, open } }) }
+    })
+    const gone = new Set([...this.histories.keys()].filter((path) => !this.files.has(path)))
+    return judgeCheckpoints({ moment, below: 'ck', files, histories: this.histories, gone })
+  }
+}
+
+const first = (files: Record<string, Write>) => new Training().write(files)
+const saved = (files: Record<string, Write>) => first(files).poll()
+const zip = (size: number): Write => ({ size, form: 'terminated' })
+const open = (size: number): Write => ({ size, open: 'writes' })
+
+test.for<[string, () => Training, exited: string, killed: string]>([
+  ['a shorter version', () => saved({ a: 100 }).write({ a: 99 }), '-a', '-a'],
+  ['the same size in place', () => saved({ a: 100 }).write({ a: 100 }), '', '-a'],
+  [
+    'the same size, renamed into place',
+    () => saved({ a: 100 }).write({ a: { size: 100, isNew: true } }),
+    '',
+    '',
+  ],
+  ['a version that a poll saw closed', () => saved({ a: 100 }).write({ a: 120 }).poll(1), '', ''],
+  [
+    'a version that was open for long',
+    () =>
+      saved({ a: 100 })
+        .write({ a: open(120) })
+        .poll(1e7),
+    '-a',
+    '-a',
+  ],
+  [
+    'saves that are too quick to be fetched',
+    () => saved({ a: 100 }).write({ a: 100 }).poll(1).write({ a: 100 }),
+    '',
+    '',
+  ],
+  ['half of such a save', () => first({ a: 100 }).poll(1).write({ a: 50 }), '-a', '-a'],
+  ['an archive of nearly the same size', () => saved({ a: zip(1e6) }).write({ a: zip(1e6 - 64) }), '', ''],
+  [
+    'an archive that an exception has closed',
+    () => saved({ a: zip(1e6) }).write({ a: zip(5e5) }),
+    '-a',
+    '-a',
+  ],
+  [
+    'a smaller file with its whole syntax',
+    () => saved({ a: 100 }).write({ a: { size: 9, form: 'whole' } }),
+    '',
+    '',
+  ],
+  ['a shorter note beside a model', () => saved({ a: 1e6, n: 20 }).write({ a: zip(1e6), n: 19 }), '', ''],
+  ['a first save', () => first({ a: 100 }), '', '?a'],
+  ['a first save that is cut', () => first({ a: zip(9), b: { size: 9, form: 'cut' } }), '-a -b', '-a -b'],
+  ['a first save that is empty', () => first({ a: open(0) }).poll(1e7), '-a', '-a'],
+  ['a first save with a flag', () => first({ a: zip(9), began: 0 }), '-began', '-began'],
+  ['a first save with a marker', () => first({ a: zip(9), DONE: 0 }), '', ''],
+  [
+    'a save after one that was never fetched',
+    () => first({ a: 100 }).poll(1e5, false).write({ a: 100 }),
+    '',
+    '?a',
+  ],
+  ['half a save right after another', () => first({ e1: 100, e2: 50 }), '-e2', '-e2'],
+  ['half a folder right after another', () => first({ 's1/a': 9, 's1/b': 9, 's2/a': 9 }), '-s2/a', '-s2/a'],
+  ['the first of two shards', () => saved({ f1: 9, f2: 9 }).write({ f1: zip(9) }), '-f1', '-f1'],
+  [
+    'the second of two shards, cut',
+    () => saved({ 's1/f1': 9, 's1/f2': 9 }).write({ 's2/f1': 9, 's2/f2': 4 }),
+    '-s2/f1 -s2/f2',
+    '-s2/f1 -s2/f2',
+  ],
+  ['a smaller save of another seed', () => saved({ seed1: 100 }).write({ seed2: zip(9) }), '', ''],
+  [
+    'a save without the best model and the settings',
+    () => saved({ vocab: 9, last: 9, best: 9 }).write({ last: zip(9) }),
+    '',
+    '',
+  ],
+  ['a temporary file', () => saved({ a: 100 }).write({ a: zip(100), 'a.tmp': 50 }), '', ''],
+  [
+    'logs',
+    () =>
+      saved({ 'a.csv': 100, b: 5 })
+        .write({ 'a.csv': 9, b: { size: 9, open: 'appends' } })
+        .poll(),
+    '',
+    '',
+  ],
+  ['a deletion before the next save', () => saved({ e1: 100 }).write({ e1: 'deleted' }).poll(), '+e1', '+e1'],
+  ['a deletion after it', () => saved({ e1: 100 }).write({ e2: zip(100), e1: 'deleted' }), '', ''],
+  [
+    'a save over one that the submitter has missed',
+    () => saved({ a: 9, b: 9 }).write({ a: 9, b: 9 }).poll(1e5, false).write({ a: 4 }),
+    '-a -b',
+    '-a -b',
+  ],
+])('after an exit and after a kill: %s', ([, train, exited, killed]) => {
+  expect([train().at('exited'), train().at('killed'), train().at('succeeded')]).toEqual([exited, killed, ''])
+})
+
+test('after a power cut, only what was synced is complete, whatever its format says', () => {
+  expect(
+    saved({ a: zip(9) })
+      .write({ a: zip(9) })
+      .at('lost'),
+  ).toBe('-a')
+})
+
+test('a running command: a doubt holds a closed file back only until its next save, or for ten minutes', () => {
+  for (const files of [{ a: 100 }, { a: 50, b: 100 }]) {
+    const doubted = () => saved({ a: 100, b: 100 }).write(files).poll()
+    expect(doubted().at('running')).toContain('-a')
+    expect(doubted().at('running', LIMITS.checkpointWriteMsMax)).toBe('')
+    expect(doubted().write(files).poll().at('running')).toBe('')
+  }
+})
+
+test('a running command: a file waits for the rest of its save, but not for the next one or a log', () => {
+  expect(
+    saved({ a: 9, b: 9 })
+      .write({ a: 9, b: open(5) })
+      .poll(1e5)
+      .at('running'),
+  ).toBe('-a -b')
+  expect(
+    saved({ e1: 9 })
+      .write({ e2: 9 })
+      .poll(9000)
+      .write({ e3: open(5), 'a.log': 1 })
+      .poll(1000)
+      .at('running'),
+  ).toBe('-a.log -e3')
+})

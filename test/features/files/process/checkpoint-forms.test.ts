@@ -1,0 +1,40 @@
+import { execFileSync } from 'node:child_process'
+import { statSync, truncateSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { readCheckpointForm } from '../../../../src/features/files/process/copies/checkpoint-forms.ts'
+import { temporaryFolder } from './support.ts'
+
+const WRITE = `
+import json, pickle, struct, zipfile
+state = {"loss": float("nan"), "weights": list(range(500))}
+with zipfile.ZipFile("last.pt", "w") as archive: archive.writestr("data", bytes(200_000))
+with open("state.pkl", "wb") as file: pickle.dump(state, file)
+with open("state.json", "w") as file: json.dump(state, file)
+with open("rows.json", "w") as file: file.write('{"a": 1}\\n{"a": 2}\\n')
+header = json.dumps({"__metadata__": {}, "w": {"data_offsets": [0, 400]}}).encode()
+with open("model.safetensors", "wb") as file: file.write(struct.pack("<Q", len(header)) + header + bytes(400))
+with open("raw", "wb") as file: file.write(bytes(400))
+`
+
+test('files that Python has written are told from their first three quarters, and other formats are not judged', () => {
+  const cwd = temporaryFolder()
+  execFileSync('python3', ['-c', WRITE], { cwd })
+  const readBeforeAndAfterCut = (name: string) => {
+    const location = join(cwd, name)
+    const before = readCheckpointForm(location)
+    truncateSync(location, Math.floor(statSync(location).size * 0.75))
+    return `${before} ${readCheckpointForm(location)}`
+  }
+  const expected = {
+    'last.pt': 'terminated cut',
+    'state.pkl': 'terminated undefined',
+    'state.json': 'whole cut',
+    'rows.json': 'undefined cut',
+    'model.safetensors': 'whole cut',
+    raw: 'undefined undefined',
+  }
+  expect(
+    Object.fromEntries(Object.keys(expected).map((name) => [name, readBeforeAndAfterCut(name)])),
+  ).toEqual(expected)
+})
