@@ -228,7 +228,7 @@ describe.runIf(canRunLaptopAndDesk())('a worker that has none of the packages', 
     })
   })
 
-  it('gives a pool without a folder the packages of its Python, and a login shell those of its task', async () => {
+  it('gives a pool without a folder the packages of its Python', async () => {
     using index = await new PackageIndex().start()
     const { user, out } = await openProject(index.url, 7)
     await user.does(`${PIP} --no-deps ${await writeWheel(join(user.folder, '..'))}`)
@@ -242,7 +242,11 @@ describe.runIf(canRunLaptopAndDesk())('a worker that has none of the packages', 
     const setup = `python3 -m venv --without-pip .venv && ${PIP} --index-url ${index.url} tiny==9`
     await user.does(`echo 'setup = "${setup}"' >populi.project.toml`)
     expect(await out(`PYTHONPATH=../lib python -c '${pool}'; rm populi.project.toml`)).toBe('tiny 9')
+  })
 
+  it('gives `exec`, ssh and a login shell the packages of a task that only waits', async () => {
+    using index = await new PackageIndex().start()
+    const { user, out } = await openProject(index.url, 7)
     const id = await out('populi submit --on desk --keeper here --files -- sleep 8h')
     await user.until(`populi task ${id} --json`, /"state": ?"running"/)
     expect(await user.out(`populi exec ${id} -- tiny`)).toBe('tiny 7')

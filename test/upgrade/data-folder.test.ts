@@ -10,7 +10,7 @@ import { ReleasedMachines, TODAY } from './support/released-machines.ts'
 const LINES = 20_000
 const checked = z.looseObject({ damage: z.array(z.string()) })
 
-/** Of the releases whose folders `stored-results` and `worker-copies` open too, the default stage has only the newest. */
+/** `stored-results` and `worker-copies` open the folders of 0.4 and later too, so the default stage has only the newest of those here. */
 const TESTED = isShortRun() ? RELEASES.filter((one) => !SINCE_0_4.slice(0, -1).includes(one)) : RELEASES
 
 describe.each(TESTED)('a data folder of version $version', (release) => {

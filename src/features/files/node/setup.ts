@@ -167,7 +167,7 @@ const readClaim = (copy: string): string | undefined =>
 
 /**
  * Setups of one folder may install to the same places outside it. So one that begins outdates each different one, whether it succeeds or
- * not. Of two that overlap, neither counts.
+ * not. If two overlap, neither counts.
  */
 function claimForSetup(folder: string, copies: readonly string[], state: string): void {
   const rivals = copies.filter((copy) => copy !== folder && readClaim(copy) !== state)
