@@ -114,7 +114,7 @@ export const FILES_LIMITS = {
   undownloadedMembersMax: 256,
   /** Warnings about files in the record of one task. Later warnings appear only in its output. */
   folderWarningsMax: 8,
-  /** `populi doctor` names results that are deleted within this time unless somebody fetches them. */
+  /** `populi doctor` names results and displaced files that are deleted within this time unless somebody fetches them. */
   resultsExpiryWarningMs: 7 * 24 * 3_600_000,
   /** How long the newest snapshot of a folder, and the record of a `populi cp`, are kept to speed up the next transfer. */
   reusedRecordsKeptMs: 14 * 24 * 3_600_000,
@@ -124,7 +124,7 @@ export const FILES_LIMITS = {
   interruptedResultsBytesMax: 256 * MiB,
   /** Time for each call of git. After it, the folder is uploaded without git's view of it. */
   gitCallMsMax: 30_000,
-  /** A file that is still being written holds back the other checkpoints in its subfolder until it is this old. Then it counts as a log. */
+  /** A file that is still being written holds back the other checkpoints in its subfolder until it is this old. Then it counts as a log. A closed file that looks incomplete waits as long. */
   checkpointWriteMsMax: 600_000,
   /** Attempts to write a result while a program keeps changing the destination file. After them, both versions are kept. */
   placeAttemptsMax: 5,
@@ -181,7 +181,7 @@ export const FILES_LIMITS = {
   cancelledResultsKeptMs: 7 * 24 * 3_600_000,
   /** The description of a folder whose task is not known is deleted after this time. A folder is scanned before its task begins. */
   sentFolderUnknownMsMax: 24 * 3_600_000,
-  /** A checkpoint is complete when nothing has changed it for this long: programs write one in seconds, without a pause. */
+  /** A checkpoint of a running command is complete only when it is closed, and nothing has changed it for this long: programs write one in seconds, without a pause. */
   checkpointSettledMs: 10_000,
   /** How far apart two polls must have seen a checkpoint file unchanged: a little less than their interval. Until then it is not fetched. */
   checkpointObservedMs: 4000,
