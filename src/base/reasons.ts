@@ -467,6 +467,10 @@ export const REASONS = {
     'the lease expired before the task ended',
     '`populi nodes --wide` shows the connections; check those between worker, leader and submitter',
   ),
+  lease_revoked: reason(
+    'an admin revoked the lease of the task',
+    '`populi audit` on that admin shows the revocation, and `populi retry ID` runs the task again',
+  ),
   drain_deadline: reason(
     'the task was ended because the deadline for draining its node had passed',
     'give the next drain a later `--deadline`',

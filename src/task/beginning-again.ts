@@ -103,8 +103,13 @@ export function stayWhereEntered(recorder: TaskRecorder): void {
   recorder.addHistory({ detail: `it was entered, so it stays on ${attempt.nodeId}, where its edits are` })
 }
 
-/** Reasons that mean the machine was lost or restarted, as opposed to a user stopping the task. */
-const LOSSES: ReadonlySet<Reason | undefined> = new Set(['worker_lost', 'machine_slept', 'lease_expired'])
+/** Reasons that mean the machine or its lease was lost, as opposed to a user stopping the task. */
+const LOSSES: ReadonlySet<Reason | undefined> = new Set([
+  'worker_lost',
+  'machine_slept',
+  'lease_expired',
+  'lease_revoked',
+])
 
 /** Whether the worker itself has reported that a restart or shutdown ended the attempt. */
 export const wasEndedByWorkerRestart = ({ attempt }: TaskRecord): boolean =>

@@ -7,7 +7,7 @@
  * span). The third needs no authority. The authority proves nothing about a bound attempt, so no lease is requested until such an attempt
  * is over. A detached task runs locally without a lease only if it is bound (ADR 0013, ADR 0070).
  */
-import type { Reason } from '../base/index.ts'
+import type { LeaseId, Reason } from '../base/index.ts'
 import {
   mayStartNewAttempt,
   restartsOnRequestedNode,
@@ -31,6 +31,8 @@ export class FallbackStateHandler {
   private isAuthorityAway = false
   /** Whether a lease was requested since the task entered `fallback`. */
   private hasAsked = false
+  /** Only the reason depends on it, so it need not survive a restart. */
+  private revokedLease: LeaseId | undefined
 
   /** @param placeAnew runs placement again, for a task that this node may be unable to run itself. */
   constructor(
@@ -50,7 +52,8 @@ export class FallbackStateHandler {
   }
 
   /** Gives the attempt up. If the task is already in `fallback`, records the new reason. */
-  begin(reason: Reason, detail: string): void {
+  begin(seen: Reason, detail: string): void {
+    const reason = this.followsRevocation(seen) ? 'lease_revoked' : seen
     const wasWaiting = this.isWaiting
     this.attempt.giveUp()
     this.recorder.update({ error: detail })
@@ -59,6 +62,22 @@ export class FallbackStateHandler {
     if (wasWaiting && this.hasAsked) return
     this.isAuthorityAway = false
     this.goOn()
+  }
+
+  leaseRevoked(leaseId: LeaseId): void {
+    this.revokedLease = leaseId
+  }
+
+  /** The worker or this node may hear of a revocation first, and a worker before version 0.7 does not report it. */
+  private followsRevocation(reason: Reason): boolean {
+    const { leaseId, isRevoked, outcome } = this.attempt.current
+    const isKnown =
+      isRevoked || outcome?.isRevoked || (leaseId !== undefined && leaseId === this.revokedLease)
+    if (!isKnown) return false
+    const hasStopped = outcome?.cause === 'lease-lost' || outcome?.cause === 'submitter-lost'
+    return (
+      reason === 'lease_expired' || (hasStopped && (reason === 'worker_lost' || reason === 'machine_slept'))
+    )
   }
 
   /** Starts waiting until the abandoned attempt has certainly stopped. Also called to resume that wait after this node restarts. */

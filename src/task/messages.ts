@@ -248,6 +248,8 @@ export const executionOutcomeSchema = z.object({
     .optional(),
   /** Additive: the command was stopped because the owner of the worker uses its GPU. */
   isYielded: z.literal(true).optional(),
+  /** Additive: the lease was lost because an admin has revoked it. */
+  isRevoked: z.literal(true).optional(),
   /** Additive: somebody has worked inside the task, through a terminal, a connection, or any `exec` if it only waits. */
   wasEntered: z.literal(true).optional(),
   /** Additive: the kernel ended the command for lack of memory. */

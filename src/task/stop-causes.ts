@@ -8,6 +8,7 @@ export const STOP_CAUSE_OUTCOMES = {
     cause: 'lease-lost',
     error: 'the lease could not be kept, so the command was ended in time',
   },
+  'lease-revoked': { cause: 'lease-lost', error: 'an admin has revoked its lease', isRevoked: true },
   'submitter-lost': { cause: 'submitter-lost', error: 'the submitter did not answer for too long' },
   /** The submitter reported that the attempt is no longer its newest, or that it does not know the task. */
   'given-up': { cause: 'submitter-lost', error: 'the submitter gave up this attempt' },
@@ -37,7 +38,7 @@ export const STOP_CAUSE_OUTCOMES = {
     isYielded: true,
   },
 } as const satisfies Readonly<
-  Record<string, Pick<Outcome, 'cause' | 'error' | 'isCancelledHere' | 'isYielded'>>
+  Record<string, Pick<Outcome, 'cause' | 'error' | 'isCancelledHere' | 'isYielded' | 'isRevoked'>>
 >
 
 export type StopCause = keyof typeof STOP_CAUSE_OUTCOMES

@@ -314,12 +314,14 @@ export class SubmittedTask {
 
   /** Records that a bound attempt's lease was revoked. The worker may never learn that from the authority, so this node cancels the attempt too. */
   private onLeaseRevoked({ leaseId, isForced }: EventOf<'lease-revoked'>): void {
-    if (this.attempt.value?.leaseId !== leaseId || !this.attempt.outlivesLease) return
+    if (this.attempt.value?.leaseId !== leaseId) return
+    this.fallback.leaseRevoked(leaseId)
+    if (!this.attempt.outlivesLease) return
     this.attempt.change({ isRevoked: true })
     this.recorder.mustWrite()
     if (!isForced) return
     this.attempt.markTerminated()
-    this.lost('lease_expired', `the lease of ${this.attempt.current.nodeId} was revoked by force`)
+    this.lost('lease_revoked', `the lease of ${this.attempt.current.nodeId} was revoked by force`)
   }
 
   private requestLease(again: boolean): void {

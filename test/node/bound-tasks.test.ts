@@ -81,7 +81,7 @@ describe('a running task', () => {
       scene.mesh,
       scene.mesh.get('c').node.client.execute({ type: 'lease.revoke', leaseId, force: false }, 2000),
     )
-    expect(await scene.finish(task)).toMatchObject({ state: 'failed', starts: 1 })
+    expect(await scene.finish(task)).toMatchObject({ state: 'failed', starts: 1, reason: 'lease_revoked' })
   })
 
   it('3 voters: a revocation that the worker has missed reaches it through the submitter', async () => {
@@ -95,9 +95,27 @@ describe('a running task', () => {
     )
     await run(10_000)
     scene.mesh.restore('a', 'b')
-    expect(await scene.finish(task)).toMatchObject({ state: 'failed', starts: 1 })
+    expect(await scene.finish(task)).toMatchObject({ state: 'failed', starts: 1, reason: 'lease_revoked' })
     expect(scene.isExecuted(task.task.taskId)).toBe(false)
   })
+
+  it.each([false, true])(
+    '3 voters: without --on it moves after a revocation (forced: %s), and says why',
+    async (force) => {
+      await start()
+      const task = await running(['sleep', '20000'])
+      const leaseId = present(recordOf(task).attempt?.leaseId, 'its lease')
+      await done(
+        scene.mesh,
+        scene.mesh.get('c').node.client.execute({ type: 'lease.revoke', leaseId, force }, 2000),
+      )
+      expect(await scene.finish(task)).toMatchObject({ state: 'completed', starts: 2 })
+      const reasons = recordOf(task).history.flatMap(({ state, reason }) =>
+        state === 'fallback' ? reason : [],
+      )
+      expect(new Set(reasons)).toEqual(new Set(['lease_revoked']))
+    },
+  )
 
   it('3 voters: without --on it moves when its worker dies, also if that was the leader', async () => {
     await start()

@@ -37,7 +37,13 @@ _GREETING = re.compile(rf"{MARKER} (port|version) (\S+)\n".encode())
 _GREETING_BYTES_MAX = 64
 
 # A task with these reasons was ended by the mesh, and not by its call or by a user.
-_INTERRUPTED = ("worker_lost", "submitter_restarted", "local_execution_ended", "machine_slept")
+_INTERRUPTED = (
+    "worker_lost",
+    "lease_revoked",
+    "submitter_restarted",
+    "local_execution_ended",
+    "machine_slept",
+)
 
 
 class WorkerLost(Error, BrokenProcessPool):

@@ -45,6 +45,7 @@ const LINE_FEED = 0x0a
 /** The task may already run elsewhere, or has lost the right to run here. It then gets at most the node's grace period. */
 const URGENT_STOP_CAUSES: ReadonlySet<StopCause> = new Set([
   'lease-lost',
+  'lease-revoked',
   'submitter-lost',
   'given-up',
   'superseded',

@@ -242,7 +242,7 @@ export class WorkerAttempt {
   leaseRevoked(): void {
     this.leases?.revoked()
     if (this.ended) void this.handle({ type: 'kept-long-enough' })
-    else void this.stop(this.watch.leaseLost)
+    else void this.stop(this.watch.leaseLost === 'quarantined' ? 'quarantined' : 'lease-revoked')
   }
 
   stop(cause: StopCause, by?: NodeId): Promise<void> {
