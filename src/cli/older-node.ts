@@ -21,7 +21,7 @@ export async function isOlderNode(cli: Cli, than: NonNullable<TaskOption['since'
 }
 
 const isOlderVersion = (version: string, than: NonNullable<TaskOption['since']>): boolean =>
-  ['0.1', '0.2', '0.3', '0.4', '0.5', '0.6'].some((old) => old < than && version.startsWith(`${old}.`))
+  ['0.2', '0.3', '0.4', '0.5', '0.6'].some((old) => old < than && version.startsWith(`${old}.`))
 
 /** Throws the error of a retry. A submitter or keeper before version 0.6 says of a task that waits only that it has not ended. */
 export async function throwRetryError(cli: Cli, taskId: TaskId, thrown: unknown): Promise<never> {
