@@ -14,4 +14,6 @@ export const CORPUS: readonly Partial<Search>[] = [
   { scenes: ['own-keeper'], ways: ['briefly', 'from-then-on'], matching: /^desk sql INSERT INTO results/ },
   // An interrupted attempt that was collected late counted as the one that had ended last.
   { scenes: ['restarted'], ways: ['briefly'], matching: /^desk mkdir .*held.*tree$/ },
+  // An earlier attempt was placed in the middle of the last one's download, whose folder counted as the user's.
+  { scenes: ['restarted'], ways: ['briefly'], matching: /^notebook utimes project\/out$/ },
 ]

@@ -85,11 +85,12 @@ export class Downloads {
     const { task, earlierAttempt, kind = 'final', poolCopy, bytesMax } = request
     if (bytesMax !== undefined) return this.bringSmall(request, bytesMax, running)
     if (poolCopy !== undefined) return this.store.turns.run(poolCopy, () => this.bringNew(request, running))
-    // An interrupted download comes first: it has older files, or has made some of the folders.
-    for (const id of [`${task}-interim`, ...(kind === 'interim' ? [task] : [])])
-      if (DownloadStagingArea.exists(request.folder, id))
-        await this.finish(request.folder, new DownloadStagingArea(request.folder, id))
     const name = [task, kind === 'interim' ? kind : earlierAttempt].filter(Boolean).join('-')
+    // An interrupted download of the task comes first: it has older files, or has made some of the folders.
+    const comesFirst = (id: string): boolean =>
+      id.split('-')[0] === task && (id !== name || kind === 'interim')
+    for (const one of DownloadStagingArea.listComplete(request.folder, comesFirst))
+      await this.finish(request.folder, one)
     const staging = this.openStaging(request.folder, name)
     const id = kind === 'interim' ? randomUUID() : hashedName(request.execution)
     const describe = (came: Arrived): Result => this.describe(request, kind, id, came)

@@ -2,13 +2,7 @@ import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { type Entry, pathsOf, STATE_FOLDER_NAME } from '../../core/index.ts'
 import { isSealed, WriteBarrier } from '../barrier.ts'
-import {
-  escapeIdAsFolderName,
-  listFolderIfExists,
-  readNonEmptyText,
-  statIfExists,
-  wrapWriteErrors,
-} from '../disk.ts'
+import { listFolderIfExists, readNonEmptyText, statIfExists, wrapWriteErrors } from '../disk.ts'
 import { type StoredFileTree, TreeManifestStore } from '../tree-manifests.ts'
 import type { SourceTreeInfo } from './transfer.ts'
 
@@ -38,16 +32,17 @@ export class DownloadStagingArea {
     })
   }
 
-  static exists(parent: string, id: string): boolean {
-    return statIfExists(join(parent, STATE_FOLDER_NAME, escapeIdAsFolderName(id))) !== undefined
-  }
-
   /** The downloads into `parent` that have arrived, but are not in place yet. */
-  static listComplete(parent: string): DownloadStagingArea[] {
+  static listComplete(parent: string, isWanted = (_id: string) => true): DownloadStagingArea[] {
     const root = join(parent, STATE_FOLDER_NAME)
     return (
       listFolderIfExists(root)
-        .filter((name) => existsSync(join(root, name, 'manifest')) && existsSync(join(root, name, 'tree')))
+        .filter(
+          (name) =>
+            isWanted(name) &&
+            existsSync(join(root, name, 'manifest')) &&
+            existsSync(join(root, name, 'tree')),
+        )
         .map((name) => new DownloadStagingArea(parent, decodeURIComponent(name)))
         // A copy of the folder also contains the downloads of the original.
         .filter((one) => one.complete?.folder === one.folder)
