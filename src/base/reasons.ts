@@ -525,7 +525,7 @@ export const REASONS = {
     'a retry, a newer task of its session, or the restart of a server has replaced the task',
     NOTHING_TO_DO,
   ),
-  cancelled_by_user: reason('the task was cancelled by its owner', NOTHING_TO_DO),
+  cancelled_by_user: reason('a user has cancelled the task', NOTHING_TO_DO),
   local_execution_ended: reason(
     'the task had to be ended on the node where it was submitted',
     '`populi task ID` shows the message of that node',

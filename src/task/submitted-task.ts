@@ -155,12 +155,12 @@ export class SubmittedTask {
       case 'span-over':
         return this.fallback.spanOver()
       case 'cancel-requested':
-        return this.onCancel(event.replacedBy)
+        return this.onCancel(event.replacedBy, event.by)
       case 'succeeded-by':
         this.recorder.update({ successor: event.successor })
         return this.onCancel(event.successor)
       case 'interrupt-requested':
-        return this.onInterrupt()
+        return this.onInterrupt(event.by)
       case 'steered':
         return applySteering(this.recorder, event)
       case 'hold-checked':
@@ -494,10 +494,10 @@ export class SubmittedTask {
 
   // Cancel, restart, end
 
-  private onInterrupt(): void {
+  private onInterrupt(by: TaskRecord['cancelledBy']): void {
     if (this.record.cancelRequested) return
     this.recorder.update({ isInterrupted: true })
-    this.onCancel(undefined)
+    this.onCancel(undefined, by)
   }
 
   private escalate(): void {
@@ -509,9 +509,13 @@ export class SubmittedTask {
     if (this.attempt.mayExecute) this.attempt.sendCancel()
   }
 
-  private onCancel(replacedBy: TaskId | undefined): void {
+  private onCancel(replacedBy: TaskId | undefined, cancelledBy?: TaskRecord['cancelledBy']): void {
     if (this.record.cancelRequested) return this.escalate()
-    this.recorder.update({ cancelRequested: true, ...(replacedBy && { replacedBy }) })
+    this.recorder.update({
+      cancelRequested: true,
+      ...(replacedBy && { replacedBy }),
+      ...(cancelledBy && { cancelledBy }),
+    })
     this.recorder.addRunState('cancel_requested')
     this.attempt.beginSaving()
     this.recorder.do({ type: 'cancelling' })

@@ -97,7 +97,11 @@ it('3 real nodes: a port of another machine’s task is forwarded until the task
     '--socket',
     socket,
   ])
-  await once(forward.stderr, 'data')
+  let told = ''
+  forward.stderr.on('data', (chunk) => {
+    told += chunk
+  })
+  await expect.poll(() => told).toMatch(/\(served\) was typed on laptop\n.* leads to /)
 
   const [response] = await once(get({ socketPath: socket, agent: false }), 'response')
   expect(await text(response)).toBe('tensorboard')
@@ -145,7 +149,51 @@ it('3 real nodes: a cancel at the worker ends the task for good, and its submitt
   await laptop.up()
 
   await typed(laptop, 'wait', id)
-  expect(await json(laptop, 'task', id)).toMatchObject({ state: 'cancelled', starts: 1, attempts: 1 })
+  expect(await json(laptop, 'task', id)).toMatchObject({
+    state: 'cancelled',
+    cancelledBy: 'nas',
+    starts: 1,
+    attempts: 1,
+  })
+})
+
+it('3 real nodes: a name ends only the task that was typed here, and the owner learns who has cancelled by id', async () => {
+  const keep = ['--name', 'shared', '--keeper', 'nas', '--on', 'desk']
+  const own = (await typed(laptop, 'submit', ...keep, '--', 'true')).out.trim()
+  await typed(laptop, 'wait', own)
+  const theirs = await train('shared', 0, desk)
+
+  const { err } = await typed(laptop, 'cancel', 'shared')
+  expect(err).toContain(`shared means task ${own}, which was typed here, and not task ${theirs} (running)`)
+  expect(await json(desk, 'task', theirs)).toMatchObject({ state: 'running' })
+
+  expect((await typed(laptop, 'cancel', theirs)).err).toContain(`task ${theirs} (shared) was typed on desk`)
+  expect(await json(desk, 'task', theirs)).toMatchObject({ state: 'cancelled', cancelledBy: 'laptop' })
+  expect((await typed(desk, 'explain', theirs)).out).toContain('was cancelled by a user on laptop')
+  expect((await typed(desk, 'status', '--since', '1h')).out).toMatch(
+    /cancelled +shared on desk, .*: by a user on laptop/,
+  )
+})
+
+it.each([
+  ['its owner', 'laptop', undefined],
+  ['its keeper', 'nas', 'nas'],
+  ['a third machine', 'desk', 'desk'],
+])('3 real nodes: a kept array and its members record a cancel by %s', async (_, from, cancelledBy) => {
+  const options = ['--name', `by-${from}`, '--keeper', 'nas', '--on', 'desk', '--array', '1']
+  const id = (await typed(laptop, 'submit', ...options, '--', 'sleep', '600')).out.trim()
+  const member = () => json(laptop, 'task', `by-${from}[1]`)
+  await expect.poll(member).toMatchObject({ state: 'running' })
+
+  await typed(mesh.get(from), 'cancel', `by-${from}`)
+  for (const task of [await json(laptop, 'task', id), await member()])
+    expect([task.state, task.cancelledBy]).toEqual(['cancelled', cancelledBy])
+  const { out } = await typed(laptop, 'status', '--since', '1h')
+  expect(out).toEqual(
+    cancelledBy
+      ? expect.stringMatching(`by-${from}, .*: by a user on ${from}`)
+      : expect.not.stringMatching(/by-laptop, .*: by a user/),
+  )
 })
 
 it('3 real nodes: private tasks are hidden by their submitter and by their worker', async () => {

@@ -83,7 +83,7 @@ export class WorkerTaskCalls {
       reason: outcome && REASONS[outcome.cause],
       createdUnixMs: shared?.created_unix_ms ?? this.host.clock.wall(),
       endedUnixMs: final && runs.at(-1)?.atUnixMs,
-      cancelledBy: outcome?.cancelledBy,
+      ...(outcome?.cancelledBy && { cancelledBy: outcome.cancelledBy }),
       exitCode: outcome?.exitCode,
       signal: outcome?.signal,
       error: outcome?.error,
