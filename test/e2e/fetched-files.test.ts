@@ -9,9 +9,9 @@ import { isInstalled, TestWindow } from './support/window.ts'
 let mesh: TestMesh
 
 beforeAll(async () => {
-  mesh = await TestMesh.form(['desk', 'laptop', 'nas'], (name) => ({
+  mesh = await TestMesh.form(['desk', 'laptop', 'nas', 'attic'], (name) => ({
     POPULI_LEASE_TTL_MS: '30000',
-    VOX_MESH_LABELS: name === 'laptop' ? '' : 'big',
+    VOX_MESH_LABELS: name === 'desk' || name === 'attic' ? 'big' : '',
   }))
 })
 afterAll(() => mesh?.end())
@@ -26,7 +26,7 @@ it.each([
   ['--keeper nas', 'cp ID:notes .', ['notes']],
   ['--keeper nas --delete', 'files ID --get', ['notes', 'only']],
   ['--keeper here --checkpoint ck', 'files ID --get', []],
-])('3 real nodes, %s: after `%s` and a restart, %j is set aside', async (options, fetch, aside) => {
+])('4 real nodes, %s: after `%s` and a restart, %j is set aside', async (options, fetch, aside) => {
   const user = new UserShell(mesh.get('laptop'))
   const id = await user.out(
     `populi submit --files --on desk --retries 1 ${options} -- sh -c '${SCRIPT}' "$PWD/../began"`,
@@ -54,7 +54,7 @@ it.each([
   ['nas', 'files $id --get'],
   ['nas', 'cp $((id + 2)):out .'],
 ])(
-  '3 real nodes, keeper %s: any member of a shared copy replaces what `%s` has fetched',
+  '4 real nodes, keeper %s: any member of a shared copy replaces what `%s` has fetched',
   async (keeper, fetch) => {
     const user = new UserShell(mesh.get('laptop'))
     const script = `n=$POPULI_ARRAY_INDEX; mkdir -p out; echo early | tee out/$n
@@ -74,7 +74,7 @@ it.each([
 )
 
 it.skipIf(!isInstalled('tmux'))(
-  '3 real nodes: run and cp name an open shell, and attach names its conflicts',
+  '4 real nodes: run and cp name an open shell, and attach names its conflicts',
   async () => {
     const laptop = mesh.get('laptop')
     const user = new UserShell(laptop)
@@ -105,7 +105,7 @@ it.skipIf(!isInstalled('tmux'))(
 )
 
 it.each(['here', 'nas'])(
-  '3 real nodes, keeper %s: a copy of the folder of a running server is warned',
+  '4 real nodes, keeper %s: a copy of the folder of a running server is warned',
   async (keeper) => {
     const user = new UserShell(mesh.get('laptop'))
     const id = await user.out(
@@ -117,18 +117,18 @@ it.each(['here', 'nas'])(
   },
 )
 
-/** Only desk and nas have this requirement, so the task can move between them. */
+/** Only desk and attic have this requirement, so the task can move between them. */
 async function submitMovable(user: UserShell, options: string, command: string) {
   await user.does('echo submitted > notes')
-  const id = await user.out(`populi submit --files --keeper here --label big ${options} -- ${command}`)
+  const id = await user.out(`populi submit --files --label big ${options} -- ${command}`)
   await user.until(`populi task ${id} --json`, /"state": ?"running"/)
   const { node } = JSON.parse(await user.out(`populi task ${id} --json`))
   return { id, worker: mesh.get(node) }
 }
 
-it('3 real nodes: an entered task waits for its machine, and has its edits there', async () => {
+it('4 real nodes: an entered task waits for its machine, and has its edits there', async () => {
   const user = new UserShell(mesh.get('laptop'))
-  const { id, worker } = await submitMovable(user, '', 'sleep 8h')
+  const { id, worker } = await submitMovable(user, '--keeper here', 'sleep 8h')
   await user.does(`populi exec ${id} -- sh -c 'echo edited > notes'`)
   await worker.end('SIGTERM')
   await user.until(`populi task ${id} --json`, /"state": ?"queued"/)
@@ -140,21 +140,24 @@ it('3 real nodes: an entered task waits for its machine, and has its edits there
 })
 
 it.each([
-  ['downloads the edits', `sleep 8h`, 'edited'],
-  ['names the files', `sh -c 'while sleep 1; do :; done'`, 'submitted'],
-])('3 real nodes: `files --get` %s that a task has left on another machine', async (_, command, notes) => {
-  const user = new UserShell(mesh.get('laptop'))
-  const { id, worker } = await submitMovable(user, '--fallback local', command)
-  onTestFinished(async () => void (await user.type(`populi cancel ${id}`)))
-  await user.does(`populi exec ${id} -- sh -c 'echo edited > notes'`)
-  await worker.end('SIGTERM')
-  await user.until(`populi exec ${id} -- cat notes`, 'submitted')
-  await worker.up()
-  await untilConnected(mesh.nodes)
+  ['downloads the edits', 'nas', 'sleep 8h', 'edited'],
+  ['names the files', 'here', `sh -c 'while sleep 1; do :; done'`, 'submitted'],
+])(
+  '4 real nodes: `files --get` %s that a task has left on another machine',
+  async (_, keeper, command, notes) => {
+    const user = new UserShell(mesh.get('laptop'))
+    const { id, worker } = await submitMovable(user, `--fallback local --keeper ${keeper}`, command)
+    onTestFinished(async () => void (await user.type(`populi cancel ${id}`)))
+    await user.does(`populi exec ${id} -- sh -c 'echo edited > notes'`)
+    await worker.end('SIGTERM')
+    await user.until(`populi exec ${id} -- cat notes`, 'submitted')
+    await worker.up()
+    await untilConnected(mesh.nodes)
 
-  const { out, err } = await user.type('populi files --get')
-  expect(out + err).toContain(`task ${id}, attempt 1 on ${worker.name}:`)
-  expect(await user.out('cat notes*')).toContain(notes)
-  const again = await user.does(`populi files ${id} --get`)
-  expect(again.err.includes(`populi files ${id} --attempt 1 --get`)).toBe(notes === 'submitted')
-})
+    const { out, err } = await user.type('populi files --get')
+    expect(out + err).toContain(`task ${id}, attempt 1 on ${worker.name}:`)
+    expect(await user.out('cat notes*')).toContain(notes)
+    const again = await user.does(`populi files ${id} --get`)
+    expect(again.err.includes(`populi files ${id} --attempt 1 --get`)).toBe(notes === 'submitted')
+  },
+)

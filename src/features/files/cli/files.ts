@@ -192,7 +192,7 @@ async function getAllResults(cli: Cli, { on, delete: deletes }: FilesOptions): P
 /** Lists of tasks lack the attempts. */
 function mayHaveEarlierAttempts(task: TaskView, nowUnixMs: number): boolean {
   const { folder, source, restarts, node, state, endedUnixMs = nowUnixMs } = task
-  const isKept = source === undefined && nowUnixMs - endedUnixMs <= LIMITS.resultsKeptMs
+  const isKept = source !== 'history' && nowUnixMs - endedUnixMs <= LIMITS.resultsKeptMs
   return (
     folder !== undefined && isKept && (restarts !== undefined || (node !== undefined && state === 'queued'))
   )
