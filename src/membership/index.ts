@@ -47,7 +47,6 @@ export {
   orderId,
   type SignedOrder,
   STOPPING_FIELDS,
-  type StoppingField,
   signedOrderSchema,
 } from './order.ts'
 export type { AdminOrdersMessage } from './order-gossip.ts'

@@ -67,7 +67,7 @@ export type MaintenanceStatement = Extract<OrderStatement, { field: 'maintenance
 
 /** The orders that end all work of a node. */
 export const STOPPING_FIELDS = ['quarantine', 'retire'] as const
-export type StoppingField = (typeof STOPPING_FIELDS)[number]
+type StoppingField = (typeof STOPPING_FIELDS)[number]
 export const isStoppingField = (field: string): field is StoppingField =>
   STOPPING_FIELDS.some((one) => one === field)
 
