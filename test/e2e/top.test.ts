@@ -56,7 +56,7 @@ test.runIf(isHere)(
     await window.press('End')
     await window.shows(/^> "tests"/m)
     await window.press('c')
-    await window.shows('Stop "tests" on attic?')
+    await window.shows('Stop "tests" on attic? Typed on attic.')
     await window.press('y')
     await expect.poll(() => stateOf('attic', other)).toBe('cancelled')
     await window.shows('Nothing runs and nothing waits.')

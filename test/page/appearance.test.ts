@@ -137,7 +137,7 @@ test('the keyboard alone opens a machine, drains it, and stops a task after a qu
   await page.keyboard.press('Enter')
   await closed()
   await choose('Stop tests')
-  await shows(page, 'Stop "tests" on laptop?')
+  await shows(page, 'Stop "tests" on laptop? It was typed on laptop.')
   await choose('Stop')
   await shows(page, '"tests" is being stopped')
   expect(control).toMatchObject({ cancelled: [], cancelledAt: [{ taskId: '83', node: 'laptop' }] })

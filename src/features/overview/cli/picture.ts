@@ -188,8 +188,8 @@ function footer(view: TopView, state: TopState): Line {
       typedOn = submitter,
     } = findTaskByKey(view, `task ${asksToStop}`) ?? { name: asksToStop }
     const where = node === undefined ? '' : ` on ${node}`
-    const whose = typedOn === view.node ? '' : `, typed on ${typedOn}`
-    return [['bold', `Stop "${name}"${where}${whose}? y stops it, any other key does not`]]
+    const whose = typedOn === view.node ? '' : ` Typed on ${typedOn}.`
+    return [['bold', `Stop "${name}"${where}?${whose} y stops it, any other key does not`]]
   }
   if (isTyping)
     return [
