@@ -1,4 +1,4 @@
-/** Ends a task in each way at each moment of a save. Whoever reads the checkpoint next must find one save, and all of it. */
+/** A task ends in each way at each moment of a save. The next attempt, a retry and the folder at home must have one whole save. */
 import {
   closeSync,
   globSync,

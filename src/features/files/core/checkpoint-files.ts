@@ -68,7 +68,7 @@ export interface CheckpointFile extends Version {
  */
 export type CheckpointMoment = 'running' | 'succeeded' | 'exited' | 'killed' | 'lost'
 
-export interface CheckpointFacts {
+interface CheckpointFacts {
   readonly moment: CheckpointMoment
   /** The checkpoint folder, or the one file. All paths are at or below it. */
   readonly below: string
