@@ -86,9 +86,19 @@ describe.each(SINCE_0_6)(
     })
 
     it('a new task has the same packages, and only a changed data set is transferred', async () => {
+      const { requests } = index
       expect(await start('run', SHOW)).toBe(shown)
+      expect(index.requests).toBe(requests)
       writeFileSync(pathOf('set', 'rows'), 'changed\n')
       expect(await start('run', SHOW)).toMatch(/^tiny 1\nchanged\n/)
+    })
+
+    it('a package that was replaced since is built anew', async () => {
+      index.pth = '# replaced'
+      const pip = `/usr/bin/python3 -m pip --python venv/bin/python install -q --force-reinstall --no-cache-dir --index-url ${index.url} tiny==1`
+      await promisify(execFile)('sh', ['-c', pip], { cwd: pathOf() })
+      const script = `python3 -c 'import tiny; print(open(tiny.__path__[0] + ".pth").read())'`
+      expect(await start('run', script)).toBe('# replaced\n')
     })
 
     it('a displaced file can be restored', async () => {

@@ -14,6 +14,7 @@ import {
   listMissingExtras,
 } from '../../core/gpu-builds.ts'
 import type { Installed } from '../../core/installed.ts'
+import { hasRecordedFiles, withoutDigests } from '../released/builds.ts'
 import type { BuildPlace, Entry, EntryRequest, EntryUser, EnvironmentStore } from '../store.ts'
 import { buildConda } from './conda-build.ts'
 import { buildFailure, Installer, type InstallerInit } from './installer.ts'
@@ -50,13 +51,13 @@ export class EnvironmentBuilder {
   }
 
   /** Its folder has the environment as `env`. @throws CodedError `environment.build_failed` */
-  requirePackages(
+  async requirePackages(
     installed: Installed,
     { indexes = [], name }: Pick<PythonEnvironment, 'indexes'> & { readonly name: string },
     gpus: GpuTarget | undefined,
     user: EntryUser,
   ): Promise<Entry> {
-    const { owner, node, settings } = this.init
+    const { store, owner, node, settings } = this.init
     const isSamePlatform = installed.platform === `${process.platform}-${process.arch}`
     const target = gpus && dependsOnGpu(installed, gpus, isSamePlatform) ? gpus : undefined
     const build: Recipe['build'] = async (installer, builder) => {
@@ -87,10 +88,19 @@ export class EnvironmentBuilder {
         ),
       ]
     }
-    return this.require(
-      { owner, key: [installed, indexes, target, settings], name, proof: 'env/bin/python', build },
-      user,
-    )
+    const addresses = indexes.map(({ isPrivate: _, ...index }) => index)
+    const describe = (one: Installed): Recipe => ({
+      owner,
+      key: [one, addresses, target, settings],
+      name,
+      proof: 'env/bin/python',
+      build,
+    })
+    const hasDigests = installed.packages.some(({ digest }) => digest !== undefined)
+    const older = hasDigests ? store.find(describe(withoutDigests(installed)), user) : undefined
+    if (older && (await hasRecordedFiles(older.folder, installed).catch(() => false))) return older
+    if (older) user.held.delete(older.folder)
+    return await this.require(describe(installed), user)
   }
 
   /** @returns the folder of the program. */

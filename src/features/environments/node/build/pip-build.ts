@@ -1,6 +1,5 @@
 /** Installs the recorded packages with uv. Dependencies are not checked, because many environments at home contradict their own. */
 
-import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { PythonEnvironment } from '../../../../base/index.ts'
 import { restoreCredentials } from '../../core/credentials.ts'
@@ -13,7 +12,7 @@ import {
   listMissingExtras,
   readBuildTag,
 } from '../../core/gpu-builds.ts'
-import { formatRequirement, normalizeName, type Package } from '../../core/installed.ts'
+import { formatRequirement, type Package } from '../../core/installed.ts'
 import {
   findFailedPackage,
   isDiskFull,
@@ -21,7 +20,7 @@ import {
   listPackagesIn,
   summarizeFailure,
 } from '../../core/installer-output.ts'
-import { readDigest } from '../home/installed-files.ts'
+import { findInfos, readDigest } from '../home/installed-files.ts'
 import { buildFailure, type Installer, type Result } from './installer.ts'
 
 /** What an environment lacks, with the cause for each package. */
@@ -86,10 +85,8 @@ export class PipBuild {
     const { installer, site, absent } = this.request
     for (const { name, url = '', digest } of packages) {
       if (digest === undefined || !/^[^?#]*\.whl([?#]|$)/.test(url) || absent.has(name)) continue
-      const info = (await readdir(site)).find(
-        (one) => one.endsWith('.dist-info') && normalizeName(one.replace(/-.*/, '')) === name,
-      )
-      if (info === undefined || (await readDigest(join(site, info))) === digest) continue
+      const info = (await findInfos(site)).get(name)
+      if (info === undefined || (await readDigest(info)) === digest) continue
       const result = await installer.uv([
         'pip',
         'uninstall',

@@ -6,7 +6,7 @@ import { readdir, readFile, stat } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { checkLimit, LIMITS } from '../../../../base/index.ts'
-import type { Installed } from '../../core/installed.ts'
+import { type Installed, normalizeName } from '../../core/installed.ts'
 
 export const readIfExists = (path: string): Promise<string> =>
   readFile(path, 'utf8').catch((cause: NodeJS.ErrnoException) => {
@@ -35,6 +35,12 @@ export async function listInstalledFiles(info: string): Promise<string[]> {
   return splitLines(await readFile(join(info, 'installed-files.txt'), 'utf8')).map((path) =>
     resolve(info, path),
   )
+}
+
+/** The metadata folder of each package in a `site-packages`. */
+export async function findInfos(site: string): Promise<ReadonlyMap<string, string>> {
+  const names = (await readdir(site)).filter((name) => name.endsWith('.dist-info'))
+  return new Map(names.map((name) => [normalizeName(name.replace(/-.*/, '')), join(site, name)]))
 }
 
 /** Tells two builds of a package apart. Scripts, bytecode and metadata are left out, because each installer writes its own. */
