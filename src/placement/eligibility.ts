@@ -47,7 +47,7 @@ export function findPlacementBlockers(
       found.push('terminals_missing')
     if (task.hasFiles && candidate.machine !== undefined && !candidate.takesFiles) found.push('files_missing')
     if (task.hasSecrets === true) objectToSecrets(found, candidate, isNamed)
-    if (task.privateInputs && (!isNamed || task.isEverywhere) && isUntrustedWorker(task, candidate))
+    if (task.privateInputs && (!isNamed || task.isOnImplied) && isUntrustedWorker(task, candidate))
       found.push('secrets_need_trust')
     if (candidate.hasUnreliableClock === true && mayMoveElsewhere(task, candidate, policy))
       found.push('clock_unreliable')

@@ -53,8 +53,8 @@ export interface PlacementTask {
   readonly hasSecrets?: boolean
   /** What a machine with the role worker gets only if it is named or trusted. */
   readonly privateInputs?: readonly string[]
-  /** `on` comes from `--everywhere`, so the user has not named that machine. */
-  readonly isEverywhere?: boolean
+  /** The user has not typed `on`: it comes from `--everywhere`, or from an earlier attempt. */
+  readonly isOnImplied?: boolean
   /** Replaces `Candidate.isTrusted` for a task that another machine has handed over. */
   readonly trustedWorkers?: readonly string[] | undefined
   readonly adminsOnly?: boolean | undefined

@@ -554,7 +554,7 @@ export class PlacementQueue {
     const { array } = (about.partOf && this.node.submitter.get(about.partOf)?.task.record) || {}
     return this.avoided.apply(about.array ? { ...about, partOf: about.taskId } : about, {
       ...task,
-      ...(array?.machines && { isEverywhere: true }),
+      ...(array?.machines && { isOnImplied: true }),
       filesOn: this.folders.find(about.work),
       ...this.preparations.describeForPlacement(this.node.submitter.get(about.taskId)?.task.record),
       overbooking: overbooking || undefined,

@@ -69,6 +69,7 @@ export function buildPlacementTask(about: PlacementFields): PlacementTask {
   return {
     id: taskId,
     on: on === undefined ? undefined : nodeId(on),
+    ...(on !== about.on && { isOnImplied: true }),
     group,
     rankOf: readGroupRankInfo(work)?.taskId,
     ...(typedOn && { typedOn }),
