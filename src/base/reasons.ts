@@ -468,7 +468,7 @@ export const REASONS = {
     '`populi nodes --wide` shows the connections; check those between worker, leader and submitter',
   ),
   lease_revoked: reason(
-    'an admin revoked the lease of the task',
+    'an admin has revoked the lease of the task',
     '`populi audit` on that admin shows the revocation, and `populi retry ID` runs the task again',
   ),
   drain_deadline: reason(

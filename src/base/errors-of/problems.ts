@@ -6,13 +6,13 @@ export const HEALTH_PROBLEM_ERRORS = {
     'it is in quarantine, so it gets no tasks',
     503,
     1,
-    'to end that, run `populi admin quarantine {node} --off`',
+    'to end that, run `populi admin quarantine {node} --off` on an admin',
   ),
   'problem.maintenance': entry(
     'it is in maintenance without an end, so it gets no tasks',
     503,
     1,
-    'to end that, run `populi admin maintenance {node} --off`',
+    'to end that, run `populi admin maintenance {node} --off` on an admin',
   ),
   'problem.order_lifted': entry(
     '{node} has itself lifted the {order} that this machine ordered, and gets tasks again',
