@@ -3,6 +3,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { getDefaultHighWaterMark, setDefaultHighWaterMark } from 'node:stream'
 import { afterAll, describe, expect, test } from 'vitest'
 import { commandTree } from '../../../bootstrap/release/manual.ts'
 import { CodedError, type NodeId, taskId, unixMs } from '../../../src/base/index.ts'
@@ -15,6 +16,10 @@ import type { TaskLookupRequest, TaskQuery, TaskView } from '../../../src/node/c
 import { cli, type Setup } from '../../cli/support.ts'
 import { ATTIC, DESK, DONE, FakeControl } from '../../node/control/fake-control.ts'
 import { createNameSources } from './name-sources.ts'
+
+// `ssh --stdio` changes this for its process, which other test files share.
+const HIGH_WATER_MARK = getDefaultHighWaterMark(false)
+afterAll(() => setDefaultHighWaterMark(false, HIGH_WATER_MARK))
 
 /** `reads` may take another machine's task although one of that name was typed here. `own` never does. */
 const COMMANDS: Readonly<Record<string, 'reads' | 'own'>> = {
