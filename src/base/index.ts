@@ -72,6 +72,7 @@ export {
   ENVIRONMENT_TOOLS,
   isBuildVariable,
   LOGIN_SHELL_SCRIPT,
+  listAllIndexes,
   type PythonEnvironment,
   pythonEnvironmentSchema,
 } from './python-environment.ts'

@@ -46,6 +46,8 @@ export const pythonEnvironmentSchema = z.object({
   python: optional(z.object({ version: z.string().regex(/^3\.\d{1,3}t?$/), isPinned: z.boolean() })),
   /** In the user's order. They have no login, and the node replaces what may be a token with a variable. */
   indexes: optional(z.array(indexSchema).max(LIMITS.environmentIndexesMax)),
+  /** Those that uv in the command has from variables and settings outside the project. Workers before version 0.7 ignore them. */
+  uvIndexes: optional(z.array(indexSchema).max(LIMITS.environmentIndexesMax)),
   /** The folders of `--find-links` on the machine where the task was typed. */
   linkFolders: optional(z.array(path).max(LIMITS.environmentIndexesMax)),
   /** Set by the node: the compiled modules of editable packages, as paths in the uploaded folder. */
@@ -59,9 +61,14 @@ export const pythonEnvironmentSchema = z.object({
 })
 export type PythonEnvironment = z.output<typeof pythonEnvironmentSchema>
 
+export const listAllIndexes = ({
+  indexes = [],
+  uvIndexes = [],
+}: PythonEnvironment = {}): z.output<typeof indexSchema>[] => [...indexes, ...uvIndexes]
+
 /** The variables of a task that its installers get too. */
 export const isBuildVariable = (name: string, environment?: PythonEnvironment): boolean =>
-  environment?.indexes?.some(({ url }) => listUrlVariables(url).includes(name)) ||
+  listAllIndexes(environment).some(({ url }) => listUrlVariables(url).includes(name)) ||
   /^(UV_|PIP_|POETRY_HTTP_|GIT_|CONDA_|MAMBA_|CMAKE_|TORCH_CUDA_)|^(CUDA_HOME|MAX_JOBS|CC|CXX|(C|CXX|LD)FLAGS)$|_PROXY$/i.test(
     name,
   )

@@ -2,7 +2,7 @@
 
 /** Everybody can read the packages of these hosts, so their paths are no secret. */
 const PUBLIC_HOST =
-  /(^|\.)(pypi\.(org|python\.org|nvidia\.com)|pythonhosted\.org|pytorch\.org|anaconda\.(org|com)|prefix\.dev|git(hub|lab)\.(com|io)|huggingface\.co|storage\.googleapis\.com|pyg\.org|npmjs\.org|yarnpkg\.com|rubygems\.org)$/i
+  /(^|\.)(pypi\.(org|python\.org|nvidia\.com)|pythonhosted\.org|pytorch\.org|anaconda\.(org|com)|prefix\.dev|git(hub|lab)\.(com|io)|huggingface\.co|storage\.googleapis\.com|pyg\.org|npmjs\.org|yarnpkg\.com|rubygems\.org|fbaipublicfiles\.com|openmmlab\.com|aiinfra\.pkgs\.visualstudio\.com)$/i
 /** The words in the paths of mirrors, and of indexes for frameworks. */
 const USUAL_WORD =
   /^(simple|pypi|python|web|root|index|links|repo(sitory)?|mirrors?|proxy|public|artifactory|api|packages|pkgs|whl|wheels?|dist|stable|nightly|test|main|cloud|(ana)?conda|forge|noarch|linux|osx|arm64|aarch64|cpu|(cu|rocm|torch|v)?\d{0,3})$/
@@ -82,16 +82,27 @@ export const isPrivateUrl = (url: string): boolean =>
     )
 
 const URL_IN_TEXT = /https?:\/\/[^\s"'<>]+/gi
+/** As npm, Yarn and Poetry write them. */
+const CREDENTIAL_SETTING =
+  /(:_|^_|^[ \t]*npm)(auth(Token|Ident)?|password)["']?[ \t]*[=:][ \t]*["']?[^\s"'$]|^\[(http-basic|pypi-token)\b/im
+/** A forum has `/t/` too, but a number after the title. */
+const CHANNEL_TOKEN = /conda[^/]*\/t\/|\/t\/[^/]+\/(?!\d+\b)\w/
 const SETTING_CHARS_MAX = 200
 const INDEX_SETTING = /index[-_]?(url)?s?\b|find-links|registry|channel|^\s*-[if]/i
 
 /** Whether a list of dependencies, or the settings of an installer, name a private index or have a credential. Links for readers do not count. */
-export function hasPrivateUrl(text: string): boolean {
-  if (/^[^#;\n]*(_auth(Token)?|_password)["']?\s*[=:]\s*["']?[^\s"'$]/m.test(text)) return true
+export function hasPrivateUrl(lines: string): boolean {
+  const text = lines.replace(/\\\r?\n/g, '')
+  if (CREDENTIAL_SETTING.test(text)) return true
   for (const { 0: url, index } of text.matchAll(URL_IN_TEXT)) {
     if (!isPrivateUrl(url)) continue
     const setting = text.slice(Math.max(0, index - SETTING_CHARS_MAX), index).replace(/.*\n/s, '')
-    if (hasLogin(url) || INDEX_SETTING.test(setting) || /\/\+?simple\/?(\?|$)|conda[^/]*\/t\//.test(url))
+    if (
+      hasLogin(url) ||
+      INDEX_SETTING.test(setting) ||
+      /\/\+?simple\/?(\?|$)/.test(url) ||
+      CHANNEL_TOKEN.test(url)
+    )
       return true
     const isPackage =
       FILE.test(url.replace(/[?#].*/, '').replace(/\.html?$/, '')) || /\burl *= *.$|\+$/.test(setting)

@@ -41,6 +41,12 @@ test.each([
 test.each([
   ['# --extra-index-url https://me:pw@host/simple', true],
   ['-f https://host/hunter2/', true],
+  ['--extra-index-url \\\n  https://host/hunter2/me/', true],
+  ['channels:\n  - https://host/t/an-1a2b/me', true],
+  ['npmAuthToken: abc', true],
+  ['[http-basic.corp]\npassword = "abc"', true],
+  ['[options.entry_points]\nreset_password = mine.cli:main', false],
+  ['-f https://dl.fbaipublicfiles.com/detectron2/wheels/cu113/torch1.10/index.html', false],
   ['a @ https://host/a-1-py3-none-any.whl?X-Amz-Signature=1', true],
   ['a @ git+https://ghp_abc@github.com/me/a', true],
   ['source = { registry = "https://host/hunter2/simple" }', true],

@@ -178,6 +178,23 @@ describe.runIf(canRunLaptopAndDesk())('a worker that has none of the packages', 
     })
   })
 
+  it('installs no other code than that of home from an index', async () => {
+    using index = await new PackageIndex().start()
+    const { type } = await openProject(index.url, 6)
+    index.pth = '# another build'
+    expect(await type(`$RUN -- ${SHOW}`)).toMatchObject({
+      code: 1,
+      err: expect.stringContaining('lacks tiny (the index has other code under its version'),
+    })
+  })
+
+  it("gives `uv run` the index of the user's settings", async () => {
+    using index = await new PackageIndex(undefined, 'Xk3fQ9zLp2Wm').start()
+    const user = mesh.openShell()
+    await user.does(`mkdir -p ~/.config/uv; printf '[[index]]\\nurl = "${index.url}"' >~/.config/uv/uv.toml`)
+    expect(await user.out(`$RUN -- uv run -q --no-project --with tiny==7 tiny`)).toBe('tiny 7')
+  })
+
   it('runs a command as before if the index is out of reach, and says what differs', async () => {
     const index = await new PackageIndex().start()
     const { type } = await openProject(index.url, 1)

@@ -12,8 +12,9 @@ import { findMissingInputHint } from '../../../src/cli/missing-input-hints.ts'
 import { findEnvironment } from '../../../src/features/environments/cli/find-environment.ts'
 import { withNodePackages } from '../../../src/features/environments/cli/node-packages.ts'
 import { activate } from '../../../src/features/environments/core/activation.ts'
-import { restoreCredentials } from '../../../src/features/environments/core/credentials.ts'
+import { addUvIndexes, restoreCredentials } from '../../../src/features/environments/core/credentials.ts'
 import { installedSchema, localPackagesSchema } from '../../../src/features/environments/core/installed.ts'
+import { hasTrueHashes } from '../../../src/features/environments/node/home/installed-files.ts'
 import { EnvironmentRecorder } from '../../../src/features/environments/node/home/recorder.ts'
 import { pack, unpack } from '../../../src/features/environments/node/packing.ts'
 import { withUrlSecrets } from '../../../src/features/environments/node/url-secrets.ts'
@@ -240,6 +241,20 @@ test('the index of a requirements file is asked before that of a variable, and k
   )
 })
 
+test("`uv run` gets the user's indexes after those of its project, and none of pip's", async () => {
+  const index = (name: string, more = '') => `[[tool.uv.index]]\nurl = "https://${name}"\n${more}\n`
+  write({
+    'p/pyproject.toml': index('own') + index('torch', 'explicit = true') + index('all', 'default = true'),
+  })
+  const read = async (env = {}) => addUvIndexes((await find('uv run a.py', env)) ?? {}, {})
+  expect(await read({ PIP_INDEX_URL: 'https://pip' })).toEqual({})
+  expect(await read({ UV_INDEX: 'https://shell' })).toEqual({ UV_INDEX: 'https://shell' })
+  write({ '.config/uv/uv.toml': 'index-url = "https://mirror"\n[[index]]\nurl = "https://user"' })
+  expect(await read()).toEqual({ UV_INDEX: 'https://own https://user' })
+  write({ 'p/pyproject.toml': '' })
+  expect(await read()).toEqual({ UV_INDEX: 'https://user', UV_DEFAULT_INDEX: 'https://mirror' })
+})
+
 test('an unreadable pyproject.toml is named without its text', async () => {
   write({ 'p/pyproject.toml': '[[tool.uv.index]]\nurl = https://me:hunter2@a\n' })
   const notices: Notice[] = []
@@ -362,6 +377,21 @@ test('the compiled modules of an editable install are found, also after its reco
   write({ 'p/src/mine/_fast.so': '' })
   expect(await list()).toEqual(['src/mine/_fast.so'])
 })
+
+test.each([
+  ['base64url', true],
+  ['hex', false],
+] as const)(
+  'a package that lists its hashes in %s can be compared with another installation: %s',
+  async (form, expected) => {
+    const hash = createHash('sha256').update('A = 1').digest(form)
+    write({
+      'site/six-1.dist-info/RECORD': `six.py,sha256=${hash},5\n../../../bin/six,,\n`,
+      'site/six.py': 'A = 1',
+    })
+    expect(await hasTrueHashes(join(root, 'site/six-1.dist-info'))).toBe(expected)
+  },
+)
 
 test('packages that overwrite each other keep the order of their installation', async () => {
   for (const [name, time] of Object.entries({ a: 2, b: 1 })) {

@@ -22,7 +22,7 @@ import {
   readSmallText,
   splitWords,
 } from './command-words.ts'
-import { type IndexSearch, readIndexes } from './indexes.ts'
+import { type IndexSearch, readIndexes, readUvIndexes } from './indexes.ts'
 
 /** These start no other program, so they need not wait for a build. */
 const WITHOUT_PYTHON =
@@ -87,9 +87,13 @@ export async function findEnvironment(
         (isLeftToTool && !installsItself ? undefined : findByWords(shell, argv, { ...command, words })) ??
         (ofUv && (words.includes('--no-sync') || !isCoveredByLock(shell, launcher)) ? ofUv : undefined))
   const python = tools.includes('uv') && { python: readUvPython(project) }
+  const search = { env: io.env, given: Object.keys(given), warn }
+  const uvIndexes = tools.includes('uv') && readUvIndexes(search, [cwd, project])
   if (installsItself || prefix === undefined) {
     const inside = installer && prefix && (toInside(prefix) ?? '.venv')
-    return tools.length > 0 || inside ? { ...(tools.length > 0 && { tools }), ...python, inside } : undefined
+    return tools.length > 0 || inside
+      ? { ...(tools.length > 0 && { tools }), ...python, ...uvIndexes, inside }
+      : undefined
   }
   // Beside a recorded environment, only a launcher in a script needs its program.
   const needed = tools.filter((tool) => !(asked && tool === launcher?.[0]))
@@ -111,7 +115,8 @@ export async function findEnvironment(
     ...(needed.length > 0 && { tools: needed }),
     ...(unsentVariables.length > 0 && { unsentVariables }),
     ...(!isInCopy && findHomePaths(shell, prefix, argv, { ...command, words })),
-    ...readIndexes({ env: io.env, given: Object.keys(given), warn }, prefix, [cwd, project]),
+    ...(needed.includes('uv') && uvIndexes),
+    ...readIndexes(search, prefix, [cwd, project]),
   }
 }
 

@@ -46,62 +46,101 @@ export interface IndexSearch {
   readonly warn: (notices: readonly Notice[]) => void
 }
 
+const homeOf = ({ env }: IndexSearch): string => env['HOME'] ?? homedir()
+const configOf = (search: IndexSearch): string =>
+  search.env['XDG_CONFIG_HOME'] || join(homeOf(search), '.config')
+
+const listProjectFiles = (folders: readonly string[]): string[] =>
+  [...new Set(folders)].flatMap((one) => [join(one, 'uv.toml'), join(one, 'pyproject.toml')])
+
+const listUvSettings = (search: IndexSearch): string[] =>
+  [search.env['UV_CONFIG_FILE'] || [join(configOf(search), 'uv/uv.toml'), '/etc/uv/uv.toml']].flat()
+
 /** @param folders where the project's files are. @throws CodedError `limit.exceeded` */
 export function readIndexes(
   search: IndexSearch,
   prefix: string,
   folders: readonly string[],
 ): Pick<PythonEnvironment, 'indexes' | 'linkFolders'> {
-  const { env, given } = search
-  const home = env['HOME'] ?? homedir()
-  const config = env['XDG_CONFIG_HOME'] || join(home, '.config')
-  const own = [...new Set(folders)]
+  const [home, own] = [homeOf(search), [...new Set(folders)]]
   const ofPip = [
-    env['PIP_CONFIG_FILE'] ?? [],
+    search.env['PIP_CONFIG_FILE'] ?? [],
     [
       prefix,
-      join(config, 'pip'),
+      join(configOf(search), 'pip'),
       join(home, 'Library/Application Support/pip'),
       join(home, '.pip'),
       '/etc',
     ].map((one) => join(one, 'pip.conf')),
   ].flat()
-  const ofUv = [
-    ...own.flatMap((one) => [join(one, 'uv.toml'), join(one, 'pyproject.toml')]),
-    join(config, 'uv/uv.toml'),
-    '/etc/uv/uv.toml',
+  const first = [
+    ...readVariables(search, /^/, own),
+    ...readSettings(search, [...listProjectFiles(own), ...listUvSettings(search)], parseTomlIndexes),
   ]
-  // pip looks for a relative folder beside the file that names it, and then in the working directory.
-  const locate = (found: readonly Index[], bases: readonly string[]): Index[] =>
-    found.flatMap((one) => {
-      if (isRemote(one)) return removeLogin(one, given)
-      const path = one.url.replace(/^file:(\/\/)?/, '').replace(/^~(?=\/)/, () => home)
-      const url = bases.map((base) => resolve(base, path)).find((folder) => existsSync(folder))
-      return url === undefined || one.kind !== 'links' ? [] : { ...one, url }
-    })
-  const ofVariables = Object.entries(VARIABLES).flatMap(([name, kind]) =>
-    locate(parseUrls(kind, name === 'UV_FIND_LINKS' ? splitAtCommas(env[name]) : env[name]), own),
-  )
-  const ofToml = ofUv.flatMap((path) => locate(readFile(search, path, parseTomlIndexes), [dirname(path)]))
   const isOfUv = /^uv *=/m.test(readSmallText(join(prefix, 'pyvenv.cfg')))
   const required = own.flatMap((folder) =>
-    locate(readRequirements(search, join(folder, 'requirements.txt'), isOfUv), own),
+    locate(search, readRequirements(search, join(folder, 'requirements.txt'), isOfUv), own),
   )
   // pip prefers the index of a requirements file to that of a variable, and uv the other way round. So both are asked.
-  const hasDefault = [...ofVariables, ...ofToml].some(({ kind }) => kind === 'default')
-  const all = [
-    ...ofVariables,
-    ...ofToml,
+  const hasDefault = first.some(({ kind }) => kind === 'default')
+  const all = dropRepeated([
+    ...first,
     ...required.map((one): Index => (hasDefault && one.kind === 'default' ? { ...one, kind: 'extra' } : one)),
-    ...ofPip.flatMap((path) => locate(readFile(search, path, parsePipSettings), [dirname(path), ...own])),
-  ]
+    ...readSettings(search, ofPip, parsePipSettings, own),
+  ])
+  const linkFolders = all.flatMap((one) => (isRemote(one) ? [] : one.url))
+  return { indexes: all.filter(isRemote), ...(linkFolders.length > 0 && { linkFolders }) }
+}
+
+/**
+ * The indexes that a command of uv has from outside its project. It gets them as variables, which outrank the project. So the project's
+ * own are repeated where they come before the user's settings. @throws CodedError `limit.exceeded`
+ */
+export function readUvIndexes(
+  search: IndexSearch,
+  folders: readonly string[],
+): Pick<PythonEnvironment, 'uvIndexes'> {
+  const parse = (text: string): Index[] => parseTomlIndexes(text, true)
+  const ofUser = readSettings(search, listUvSettings(search), parse)
+  const ofProject = ofUser.length > 0 ? readSettings(search, listProjectFiles(folders), parse) : []
+  const isNeeded = (one: Index): boolean =>
+    !ofProject.includes(one) || (one.kind === 'extra' && ofUser.some(({ kind }) => kind === 'extra'))
+  const all = dropRepeated([...readVariables(search, /^UV_/, folders), ...ofProject, ...ofUser])
+  const uvIndexes = all.filter((one) => isRemote(one) && isNeeded(one))
+  return uvIndexes.length > 0 ? { uvIndexes } : {}
+}
+
+function dropRepeated(all: readonly Index[]): Index[] {
   const isSame = (one: Index, other: Index): boolean =>
     one.url === other.url || (one.kind === 'default' && other.kind === 'default')
   const unique = all.filter((one, at) => at === all.findIndex((other) => isSame(one, other)))
   checkLimit('the number of package indexes', unique.length, LIMITS.environmentIndexesMax)
-  const linkFolders = unique.flatMap((one) => (isRemote(one) ? [] : one.url))
-  return { indexes: unique.filter(isRemote), ...(linkFolders.length > 0 && { linkFolders }) }
+  return unique
 }
+
+function readVariables(search: IndexSearch, names: RegExp, folders: readonly string[]): Index[] {
+  return Object.entries(VARIABLES).flatMap(([name, kind]) => {
+    const value = names.test(name) ? search.env[name] : undefined
+    return locate(search, parseUrls(kind, name === 'UV_FIND_LINKS' ? splitAtCommas(value) : value), folders)
+  })
+}
+
+/** A relative folder is looked for beside the file that names it, and then in `folders`. */
+const readSettings = (
+  search: IndexSearch,
+  paths: readonly string[],
+  parse: (text: string) => Index[],
+  folders: readonly string[] = [],
+): Index[] =>
+  paths.flatMap((path) => locate(search, readFile(search, path, parse), [dirname(path), ...folders]))
+
+const locate = (search: IndexSearch, found: readonly Index[], bases: readonly string[]): Index[] =>
+  found.flatMap((one) => {
+    if (isRemote(one)) return removeLogin(one, search.given)
+    const path = one.url.replace(/^file:(\/\/)?/, '').replace(/^~(?=\/)/, () => homeOf(search))
+    const url = bases.map((base) => resolve(base, path)).find((folder) => existsSync(folder))
+    return url === undefined || one.kind !== 'links' ? [] : { ...one, url }
+  })
 
 const isRemote = ({ url }: Pick<Index, 'url'>): boolean => /^https?:/i.test(url)
 
@@ -196,7 +235,8 @@ function parsePipSettings(text: string): Index[] {
     )
 }
 
-function parseTomlIndexes(text: string): Index[] {
+/** @param isForUvRun leaves out the indexes that `uv run` does not search. */
+function parseTomlIndexes(text: string, isForUvRun = false): Index[] {
   if (!/index|find-links|poetry\.source/.test(text)) return []
   // The error does not quote the line, which may have a password.
   const table: Table = parseToml(text, ({ line }) => invalidInput(`line ${line}`, '…', 'valid TOML'))
@@ -204,10 +244,14 @@ function parseTomlIndexes(text: string): Index[] {
   const listTables = (value: unknown): Table[] => [value ?? []].flat().map(Object)
   return [
     ...listTables(Object(uv).index).flatMap((one) =>
-      parseUrls(one['default'] ? 'default' : 'extra', one['url'], one['name']),
+      isForUvRun && one['explicit']
+        ? []
+        : parseUrls(one['default'] ? 'default' : 'extra', one['url'], one['name']),
     ),
-    ...listTables(Object(poetry).source).flatMap((one) => parseUrls('extra', one['url'], one['name'])),
-    ...listTables([uv, Object(uv).pip]).flatMap((one) =>
+    ...listTables(isForUvRun ? [] : Object(poetry).source).flatMap((one) =>
+      parseUrls('extra', one['url'], one['name']),
+    ),
+    ...listTables(isForUvRun ? uv : [uv, Object(uv).pip]).flatMap((one) =>
       Object.entries(KINDS).flatMap(([key, kind]) => parseUrls(kind, one[key])),
     ),
   ]

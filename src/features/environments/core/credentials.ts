@@ -1,6 +1,12 @@
 /** Puts the credentials that a task's variables have back into the addresses of its indexes and packages. */
 
-import { CodedError, dropCredentials, expandUrlVariables, listUrlVariables } from '../../../base/index.ts'
+import {
+  CodedError,
+  dropCredentials,
+  expandUrlVariables,
+  listUrlVariables,
+  type PythonEnvironment,
+} from '../../../base/index.ts'
 
 /**
  * @param variables of the task.
@@ -33,3 +39,33 @@ export const renamePoetryCredentials = (
       value,
     ]),
   )
+
+/** The variables through which uv gets these indexes. A file or an argument would show their passwords. @throws as `restoreCredentials` */
+export function buildIndexVariables(
+  indexes: NonNullable<PythonEnvironment['indexes']>,
+  variables: Readonly<Record<string, string>>,
+): Record<string, string> {
+  const listUrls = (kind: string): string[] =>
+    indexes
+      .filter((one) => one.kind === kind)
+      .map(({ url, name }) => `${name ? `${name}=` : ''}${restoreCredentials(url, variables)}`)
+  const all = {
+    UV_DEFAULT_INDEX: listUrls('default').join(' '),
+    UV_INDEX: listUrls('extra').join(' '),
+    UV_FIND_LINKS: listUrls('links')
+      .map((url) => url.replaceAll(',', '%2C'))
+      .join(),
+  }
+  return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== ''))
+}
+
+/** The variables of a command that runs uv. Those that the task has itself come first. */
+export function addUvIndexes(
+  { uvIndexes = [] }: PythonEnvironment,
+  env: Readonly<Record<string, string>>,
+): Record<string, string> {
+  const needed = uvIndexes.filter(({ kind }) => kind !== 'default' || !env['UV_INDEX_URL'])
+  const own = buildIndexVariables(needed, env)
+  const both = own['UV_INDEX'] && env['UV_INDEX'] && { UV_INDEX: `${env['UV_INDEX']} ${own['UV_INDEX']}` }
+  return { ...own, ...env, ...both }
+}

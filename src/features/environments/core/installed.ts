@@ -13,7 +13,7 @@ const packageSchema = z.object({
   version,
   /** Set if it came from no index. */
   url: url.optional(),
-  /** The hash of its installed files, if they can be replaced under the same version or URL. Absent before version 0.7. */
+  /** Hashes of its wheel's tags, its Python files and its other files, separated by dots. Absent for git, and before version 0.7. */
   digest: z.string().max(LIMITS.idBytesMax).optional(),
 })
 export type Package = z.output<typeof packageSchema>
@@ -61,6 +61,12 @@ export const localPackagesSchema = z.object({
 export type LocalPackages = z.output<typeof localPackagesSchema>
 
 export const isValidPackage = (one: Package): boolean => packageSchema.safeParse(one).success
+
+/** How two installations of one version differ. The wheels for two systems cannot be compared. */
+export function compareDigests(one: string, other: string): 'none' | 'system' | 'code' | 'data' {
+  const [parts, others] = [one.split('.'), other.split('.')]
+  return (['system', 'code', 'data'] as const).find((_, at) => parts[at] !== others[at]) ?? 'none'
+}
 
 /** PEP 503. */
 export const normalizeName = (text: string): string => text.toLowerCase().replace(/[-_.]+/g, '-')

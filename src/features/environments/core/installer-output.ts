@@ -3,6 +3,8 @@
 import { normalizeName, type Package } from './installed.ts'
 
 const CAUSE_CHARS_MAX = 300
+const LOGIN_HINT =
+  'a login is sent only in a variable that you name, as with `--env PIP_INDEX_URL`, or is read from ~/.netrc there'
 
 /** A failure that no single package has caused: the next one would meet it too. */
 export const isGeneralFailure = (output: string): boolean =>
@@ -32,7 +34,7 @@ export function summarizeFailure(output: string): string {
     .map((pattern) => lines.find((line) => pattern.test(line)))
     .find(Boolean)
   const url = /Failed to fetch: (\S+)/.exec(output)?.[1]
-  return [url ?? [], specific ?? error.at(-1) ?? 'the installer has failed without a message']
+  const cause = [url ?? [], specific ?? error.at(-1) ?? 'the installer has failed without a message']
     .flat()
     .join(': ')
     .replace(
@@ -42,6 +44,7 @@ export function summarizeFailure(output: string): string {
     .replace(/\.$/, '')
     .slice(0, CAUSE_CHARS_MAX)
     .toWellFormed()
+  return /\b40[13] (Unauthorized|Forbidden)/.test(output) ? `${cause}; ${LOGIN_HINT}` : cause
 }
 
 /** The package that uv could not find or build. */

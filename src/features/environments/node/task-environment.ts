@@ -16,6 +16,7 @@ import { findProgram } from '../../../exec/index.ts'
 import { type AttemptStep, executionIdOf, type StepInit, type StepOutput } from '../../../node/index.ts'
 import { type Command, NO_FILE_PROGRESS } from '../../../task/index.ts'
 import { type Activation, activate, activationSchema, type CommandChange } from '../core/activation.ts'
+import { addUvIndexes } from '../core/credentials.ts'
 import type { GpuTarget } from '../core/gpu-builds.ts'
 import {
   type Installed,
@@ -205,8 +206,12 @@ export class TaskEnvironment {
     const output = buildActivationOutput(activation, change)
     return {
       ...output,
-      // A program that is missing must not hide the notice, which is printed only after a start.
-      ...(this.failure && { adapt: (asked) => withEnvProgram(output.adapt(asked)) }),
+      adapt: (asked) => {
+        // The activation is stored, so it cannot have the addresses of indexes.
+        const adapted = output.adapt({ ...asked, env: addUvIndexes(environment, asked.env) })
+        // A program that is missing must not hide the notice, which is printed only after a start.
+        return this.failure ? withEnvProgram(adapted) : adapted
+      },
       notices: formatNoticeLines(notices),
       saved: { environment: JSON.stringify(activation) },
     }

@@ -1,13 +1,17 @@
 /** Moves what may be a token from the URLs of an environment into secrets of its task (ADR 0139). The worker puts it back. */
 
-import { listUrlVariables, type PythonEnvironment, replaceUrlSecrets } from '../../../base/index.ts'
+import {
+  listAllIndexes,
+  listUrlVariables,
+  type PythonEnvironment,
+  replaceUrlSecrets,
+} from '../../../base/index.ts'
 import type { RunRequest } from '../../../node/control/index.ts'
 import type { Installed } from '../core/installed.ts'
 import { hashOf } from './store.ts'
 
 /** The values by the names of their variables. */
 export type UrlSecrets = Map<string, string>
-type Indexes = NonNullable<PythonEnvironment['indexes']>
 
 /** Installers get the variables that begin with `UV_`. */
 const PREFIX = 'UV_POPULI_URL_'
@@ -22,8 +26,11 @@ function hide<One extends { readonly url?: string | undefined }>(one: One, secre
   return one.url === undefined ? one : { ...one, url: replaceUrlSecrets(one.url, toVariable) }
 }
 
-export const hideIndexSecrets = (indexes: Indexes, secrets: UrlSecrets): Indexes =>
-  indexes.map((one) => hide(one, secrets))
+export const hideIndexSecrets = (environment: PythonEnvironment, secrets: UrlSecrets): PythonEnvironment => ({
+  ...environment,
+  indexes: environment.indexes?.map((one) => hide(one, secrets)),
+  uvIndexes: environment.uvIndexes?.map((one) => hide(one, secrets)),
+})
 
 export const hidePackageSecrets = (installed: Installed, secrets: UrlSecrets): Installed => ({
   ...installed,
@@ -37,7 +44,7 @@ export const hidePackageSecrets = (installed: Installed, secrets: UrlSecrets): I
  */
 export function withUrlSecrets(request: RunRequest, hidden: Iterable<string>): RunRequest {
   const { environment, demand } = request
-  const ofIndexes = environment?.indexes?.flatMap(({ url }) => listUrlVariables(url)) ?? []
+  const ofIndexes = listAllIndexes(environment).flatMap(({ url }) => listUrlVariables(url))
   const names = [...hidden, ...ofIndexes.filter((name) => name.startsWith(PREFIX))]
   const before = Object.entries(request.secrets ?? {})
   const secrets = [

@@ -56,6 +56,24 @@ test('ignored files that were not asked for are private, also while an earlier t
   expect(await run({ named: ['key.json'], also: ['key.json'] })).toBeUndefined()
 })
 
+test('a token is found in an included requirements file and in the metadata of a script, and `diff` shows neither', async () => {
+  const mesh = new Household()
+  const index = 'https://me:hunter2@corp/simple'
+  const script = `# /// script\n# [[tool.uv.index]]\n# url = "${index}"\n# ///\n`
+  const files = {
+    'requirements.txt': '-r deps/a.txt',
+    'deps/a.txt': '-c gpu.txt',
+    'deps/gpu.txt': `-i ${index}\n`,
+  }
+  write(mesh.folder, { ...files, 'train.py': script, 'test.py': `URL = "${index}"` })
+  const submission = { request: '{}', members: 0 }
+  const { task, privatePaths } = await mesh.submit({ named: ['train.py', 'test.py'], submission })
+  expect(privatePaths).toEqual(['train.py', 'deps/gpu.txt'])
+  write(mesh.folder, { 'deps/gpu.txt': `-i ${index}\nsix\n`, 'train.py': `${script}print()\n` })
+  const compared = await mesh.call('desk', 'compareInputs', { one: task, secretFiles: [] })
+  expect(compared.files.map(({ because }) => because)).toEqual(['secret', 'secret'])
+})
+
 test('a named folder that is too large, or that stays on each machine, is not uploaded in part', async () => {
   const mesh = new Household()
   write(mesh.folder, { '.gitignore': 'data\nbuild\n', 'data/a.txt': 'x', 'data/b.bin': '', 'build/a.o': '' })

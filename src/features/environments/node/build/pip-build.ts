@@ -2,7 +2,7 @@
 
 import { join } from 'node:path'
 import type { PythonEnvironment } from '../../../../base/index.ts'
-import { restoreCredentials } from '../../core/credentials.ts'
+import { buildIndexVariables } from '../../core/credentials.ts'
 import {
   dropBuildTag,
   type GpuTarget,
@@ -12,7 +12,7 @@ import {
   listMissingExtras,
   readBuildTag,
 } from '../../core/gpu-builds.ts'
-import { formatRequirement, type Package } from '../../core/installed.ts'
+import { compareDigests, formatRequirement, type Package } from '../../core/installed.ts'
 import {
   findFailedPackage,
   isDiskFull,
@@ -20,7 +20,7 @@ import {
   listPackagesIn,
   summarizeFailure,
 } from '../../core/installer-output.ts'
-import { findInfos, readDigest } from '../home/installed-files.ts'
+import { findInfos, hasTrueHashes, readDigest } from '../home/installed-files.ts'
 import { buildFailure, type Installer, type Result } from './installer.ts'
 
 /** What an environment lacks, with the cause for each package. */
@@ -43,6 +43,15 @@ export interface BuildRequest extends Shortfalls {
 const TORCH_INDEX = /\/whl\/(nightly\/|test\/)?(cpu|cu\d+|rocm[\d.]+)\/?$/
 
 const REPLACED = 'the file at its URL is not the one that you have installed; install it again'
+const OTHER_CODE =
+  'the index has other code under its version than you have; install it again, or name your index in requirements.txt'
+const FIND_WHEEL = [
+  '--no-deps',
+  '--index-strategy=unsafe-first-match',
+  '--only-binary=:all:',
+  '--reinstall',
+  '--dry-run',
+]
 
 export class PipBuild {
   private readonly request: BuildRequest
@@ -69,7 +78,7 @@ export class PipBuild {
     for (const name of overlapping)
       for (const one of await this.installMost(rest.filter((other) => other.name === name)))
         await this.installAlone(one)
-    await this.removeOtherBuilds(packages)
+    await this.removeOtherCode(rest)
     if (!isSamePlatform) {
       const result = await this.resolve(await this.listInstalled(), [])
       if (!result.isOk) absent.set('the dependencies for Linux', summarizeFailure(result.output))
@@ -80,13 +89,24 @@ export class PipBuild {
     }
   }
 
-  /** A wheel at a URL may have been replaced since its installation at home. uv records no hash that would show this before the download. */
-  private async removeOtherBuilds(packages: readonly Package[]): Promise<void> {
+  /**
+   * A wheel may have been replaced since its installation at home, or have come from an index that is not known here. uv records no hash
+   * that would show this before the download.
+   */
+  private async removeOtherCode(packages: readonly Package[]): Promise<void> {
     const { installer, site, absent } = this.request
-    for (const { name, url = '', digest } of packages) {
-      if (digest === undefined || !/^[^?#]*\.whl([?#]|$)/.test(url) || absent.has(name)) continue
-      const info = (await findInfos(site)).get(name)
-      if (info === undefined || (await readDigest(info)) === digest) continue
+    const infos = packages.some(({ digest }) => digest) ? await findInfos(site) : new Map<string, string>()
+    for (const one of packages) {
+      const { name, url, digest } = one
+      const info = infos.get(name)
+      if (digest === undefined || info === undefined) continue
+      const change = compareDigests(digest, await readDigest(info))
+      // A build from sources writes files of its own.
+      const isOther =
+        url === undefined
+          ? change === 'code' && (await this.pip([one], FIND_WHEEL, true)).isOk
+          : change !== 'none' && /^[^?#]*\.whl([?#]|$)/.test(url)
+      if (!isOther || !(await hasTrueHashes(info))) continue
       const result = await installer.uv([
         'pip',
         'uninstall',
@@ -95,7 +115,7 @@ export class PipBuild {
         name,
       ])
       if (!result.isOk) throw buildFailure(result)
-      absent.set(name, REPLACED)
+      absent.set(name, url === undefined ? OTHER_CODE : REPLACED)
     }
   }
 
@@ -193,27 +213,13 @@ export class PipBuild {
     return listPackagesIn(result.output)
   }
 
-  /** The indexes are passed as variables, because they may have passwords. */
   private async pip(
     packages: readonly Package[],
     options: readonly string[],
     asksTorchIndex = false,
   ): Promise<Result> {
     const { installer, indexes, target } = this.request
-    const listUrls = (kind: string, separator = ' '): string =>
-      indexes
-        .filter((one) => one.kind === kind && (asksTorchIndex || !TORCH_INDEX.test(one.url)))
-        .map(({ url, name }) => {
-          const whole = restoreCredentials(url, installer.init.variables)
-          return `${name ? `${name}=` : ''}${kind === 'links' ? whole.replaceAll(',', '%2C') : whole}`
-        })
-        .join(separator)
-    const given = {
-      UV_DEFAULT_INDEX: listUrls('default'),
-      UV_INDEX: listUrls('extra'),
-      UV_FIND_LINKS: listUrls('links', ','),
-      UV_CUDA_DRIVER_VERSION: target?.driver ?? '',
-    }
+    const asked = indexes.filter(({ url }) => asksTorchIndex || !TORCH_INDEX.test(url))
     const list = installer.writeList(packages.map(formatRequirement))
     const result = await installer.uv(
       [
@@ -223,11 +229,14 @@ export class PipBuild {
         join(installer.prefix, 'bin/python'),
         '--requirements',
         list,
-        // Its cache may have another build under the same name.
-        ...(packages.some(({ digest }) => digest !== undefined) ? ['--refresh'] : []),
+        // The cache may have another build under the same name. Only PyPI never replaces a file.
+        ...(indexes.length > 0 || packages.some(({ url }) => url?.startsWith('http')) ? ['--refresh'] : []),
         ...options,
       ],
-      Object.fromEntries(Object.entries(given).filter(([, value]) => value !== '')),
+      {
+        ...buildIndexVariables(asked, installer.init.variables),
+        ...(target?.driver && { UV_CUDA_DRIVER_VERSION: target.driver }),
+      },
     )
     if (!result.isOk && isDiskFull(result.output)) throw buildFailure(result)
     return result

@@ -14,7 +14,8 @@ export const readIfExists = (path: string): Promise<string> =>
     throw cause
   })
 
-const DIGEST_CHARS = 16
+/** Every record of a task has three such hashes for each package. */
+const HASH_CHARS = 6
 
 const splitLines = (text: string): string[] => text.split(/\r?\n/).filter(Boolean)
 
@@ -43,12 +44,33 @@ export async function findInfos(site: string): Promise<ReadonlyMap<string, strin
   return new Map(names.map((name) => [normalizeName(name.replace(/-.*/, '')), join(site, name)]))
 }
 
-/** Tells two builds of a package apart. Scripts, bytecode and metadata are left out, because each installer writes its own. */
-export async function readDigest(info: string): Promise<string> {
-  const files = parseRecord(await readIfExists(join(info, 'RECORD'))).flatMap(({ path, hash }) =>
-    /^\.\.\/|\.pyc$|^[^/]+\.dist-info\//.test(path) ? [] : `${path} ${hash}`,
+/** Scripts, bytecode and metadata are left out, because each installer writes its own. */
+const listComparedFiles = async (info: string): Promise<ReturnType<typeof parseRecord>> =>
+  parseRecord(await readIfExists(join(info, 'RECORD'))).filter(
+    ({ path }) => !/^\.\.\/|\.pyc$|^[^/]+\.dist-info\//.test(path),
   )
-  return createHash('sha256').update(files.sort().join('\n')).digest('hex').slice(0, DIGEST_CHARS)
+
+/** Tells two builds of a package apart. */
+export async function readDigest(info: string): Promise<string> {
+  const files = (await listComparedFiles(info)).map(({ path, hash }) => `${hash} ${path}`)
+  const { code = [], data = [] } = Object.groupBy(files, (file) =>
+    /\.(py|pth)$/.test(file) ? 'code' : 'data',
+  )
+  const tags = (await readIfExists(join(info, 'WHEEL'))).match(/^Tag: *\S+/gm) ?? []
+  return [tags, code, data]
+    .map((lines) =>
+      createHash('sha256').update(lines.toSorted().join('\n')).digest('hex').slice(0, HASH_CHARS),
+    )
+    .join('.')
+}
+
+/** Whether a package lists the true hashes of its files. If its wheel has wrong ones, pip and uv keep those, and Poetry corrects them. */
+export async function hasTrueHashes(info: string): Promise<boolean> {
+  for (const { path, hash } of await listComparedFiles(info)) {
+    const content = await readFile(join(dirname(info), path)).catch(() => '')
+    if (hash !== `sha256=${createHash('sha256').update(content).digest('base64url')}`) return false
+  }
+  return true
 }
 
 /** A Python file as its package has installed it. */

@@ -60,13 +60,11 @@ const condaRecordSchema = z.object({
 
 /**
  * @param linkFolders those of `--find-links`.
- * @param hasIndexes whether packages may come from another index than PyPI, which alone never replaces a file.
  * @throws the errors of `node:fs` and of JSON, and CodedError `limit.exceeded`
  */
 export async function readInstalled(
   prefix: string,
   linkFolders: readonly string[],
-  hasIndexes: boolean,
 ): Promise<HomeEnvironment> {
   const config = await readIfExists(join(prefix, 'pyvenv.cfg'))
   const python = await findPythonVersion(prefix, config)
@@ -89,8 +87,8 @@ export async function readInstalled(
       const one = await readPackage({ name, version }, info, archives)
       if ('source' in one) local.set(name, one)
       else {
-        const isFixed = one.url === undefined ? !hasIndexes : /^\w+\+/.test(one.url)
-        packages.set(name, isFixed ? one : { ...one, digest: await readDigest(info) })
+        const isCommit = /^\w+\+/.test(one.url ?? '')
+        packages.set(name, isCommit ? one : { ...one, digest: await readDigest(info) })
         if (site === sites[0]) infos.set(name, info)
       }
     }

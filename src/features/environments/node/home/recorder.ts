@@ -6,6 +6,7 @@ import {
   describeFileError,
   isPrivateUrl,
   LIMITS,
+  listAllIndexes,
   type PythonEnvironment,
 } from '../../../../base/index.ts'
 import { pack } from '../packing.ts'
@@ -50,28 +51,30 @@ export class EnvironmentRecorder {
     folder: string | undefined,
     secrets: UrlSecrets = new Map(),
   ): Promise<PythonEnvironment> {
-    const { prefix, indexes = [], linkFolders = [] } = environment
-    if (prefix === undefined) return environment
+    const { prefix, linkFolders = [] } = environment
+    const ofIndexes = listAllIndexes(environment).flatMap(({ url, isPrivate = isPrivateUrl(url) }) =>
+      isPrivate ? `the index at ${/\/\/(?:[^/]*@)?([^/?#]*)/.exec(url)?.[1]}` : [],
+    )
+    const withParts = (parts: readonly string[]): PythonEnvironment => ({
+      ...hideIndexSecrets(environment, secrets),
+      privateParts: parts.length > 0 ? [...new Set(parts)].slice(0, LIMITS.namedPathsMax) : undefined,
+    })
+    if (prefix === undefined) return withParts(ofIndexes)
     try {
-      const { home, recorded } = await this.read(prefix, linkFolders, indexes.length > 0, folder)
+      const { home, recorded } = await this.read(prefix, linkFolders, folder)
       // These change without an installation.
       const edits = await readEdits(home.folders[0] ?? '', home.modules)
       const extensions = folder === undefined ? [] : await listExtensions(home, folder)
       const installed = hidePackageSecrets(home.installed, secrets)
-      const privateParts = [
-        ...indexes.flatMap(({ url, isPrivate = isPrivateUrl(url) }) =>
-          isPrivate ? `the index at ${/\/\/(?:[^/]*@)?([^/?#]*)/.exec(url)?.[1]}` : [],
-        ),
-        ...home.privateNames.map((name) => `the address of ${name}`),
-        ...recorded.privateNames.map((name) => `the files of ${name}`),
-        ...extensions,
-      ].slice(0, LIMITS.namedPathsMax)
       return {
-        ...environment,
-        indexes: environment.indexes && hideIndexSecrets(indexes, secrets),
+        ...withParts([
+          ...ofIndexes,
+          ...home.privateNames.map((name) => `the address of ${name}`),
+          ...recorded.privateNames.map((name) => `the files of ${name}`),
+          ...extensions,
+        ]),
         packages: edits ? pack({ ...installed, edits }) : recorded.packages,
         local: recorded.local,
-        privateParts: privateParts.length > 0 ? privateParts : undefined,
         extensions: extensions.length > 0 ? extensions : undefined,
       }
     } catch (cause) {
@@ -87,14 +90,13 @@ export class EnvironmentRecorder {
   private async read(
     prefix: string,
     linkFolders: readonly string[],
-    hasIndexes: boolean,
     folder: string | undefined,
   ): Promise<{ home: HomeEnvironment; recorded: Recorded }> {
-    const [key, beganUnixMs] = [[prefix, folder, hasIndexes, ...linkFolders].join('\0'), this.readUnixMs()]
+    const [key, beganUnixMs] = [[prefix, folder, ...linkFolders].join('\0'), this.readUnixMs()]
     const known = this.readings.get(key)
     const isCurrent = known !== undefined && known.stamp === readStamp(known.home)
     if (isCurrent && known.recorded) return { home: known.home, recorded: known.recorded }
-    const home = isCurrent ? known.home : await readInstalled(prefix, linkFolders, hasIndexes)
+    const home = isCurrent ? known.home : await readInstalled(prefix, linkFolders)
     const { privateNames, ...local } = await readLocalPackages(home, folder)
     const hasLocal = local.files.length + local.sources.length + local.absent.length > 0
     const recorded = {

@@ -3,7 +3,7 @@
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { tryOrUndefined } from '../../../../base/index.ts'
-import type { Installed } from '../../core/installed.ts'
+import { compareDigests, type Installed } from '../../core/installed.ts'
 import { findInfos, readDigest } from '../home/installed-files.ts'
 import { hashOf } from '../store.ts'
 
@@ -12,14 +12,16 @@ export const withoutDigests = (installed: Installed): Installed => ({
   packages: installed.packages.map(({ digest: _, ...one }) => one),
 })
 
-/** Whether such a build has the very files of home. A match is noted, because the comparison reads the list of each package. */
+/** Whether such a build has the files of home. A match is noted, because the comparison reads the list of each package. */
 export async function hasRecordedFiles(folder: string, { python, packages }: Installed): Promise<boolean> {
   const marker = join(folder, `../matches-${hashOf(packages)}`)
   if (existsSync(marker)) return true
   const infos = await findInfos(join(folder, `env/lib/python${python}/site-packages`))
   for (const { name, digest } of packages) {
     const info = infos.get(name)
-    if (digest !== undefined && (info === undefined || (await readDigest(info)) !== digest)) return false
+    // The build names a package that it lacks.
+    if (digest === undefined || info === undefined) continue
+    if (!['none', 'system'].includes(compareDigests(digest, await readDigest(info)))) return false
   }
   tryOrUndefined(() => writeFileSync(marker, ''))
   return true

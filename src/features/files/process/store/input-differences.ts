@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs'
 import { createTwoFilesPatch, FILE_HEADERS_ONLY } from 'diff'
-import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
+import { CodedError, hasPrivateUrl, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import {
   type Entry,
   haveSameStamps,
@@ -15,6 +15,7 @@ import type { FilesOpRequest, FilesOpResult } from '../operations.ts'
 import { compareFileContents } from '../placing/versions.ts'
 import { EarlierResults } from '../scan/earlier-results.ts'
 import { readGitView } from '../scan/git-view.ts'
+import { namesPackages } from '../scan/private-paths.ts'
 import { scanFolder } from '../scan/scan.ts'
 import type { FolderSnapshotStore } from './store.ts'
 import type { Submission } from './submissions.ts'
@@ -84,6 +85,9 @@ export async function compareInputs(
   const isSecret = (path: string): boolean =>
     ENV_FILE.test(nameOf(path)) ||
     [first, second].some(({ folder }) => secretFiles.includes(`${folder}/${path}`))
+  const listed = [one, other ?? []]
+    .flat()
+    .flatMap((task) => store.submissions.find(task)?.about.privatePaths ?? [])
   const isResult = ({ before, after }: ChangedInput): boolean =>
     [before, after].every(
       (entry) => entry === undefined || (isFile(entry) && store.made.list(entry).length > 0),
@@ -100,6 +104,8 @@ export async function compareInputs(
       return { path, change, because: 'large' }
     const [a, b] = sides.map((entry, at) => readText(entry, places[at]))
     if (a === undefined || b === undefined) return { path, change, because: 'binary' }
+    if ((namesPackages(path) || listed.includes(path)) && [a, b].some(hasPrivateUrl))
+      return { path, change, because: 'secret' }
     const names = [before ? `a/${path}` : '/dev/null', after ? `b/${path}` : '/dev/null'] as const
     const options = { context: 3, maxEditLength: LIMITS.diffLinesMax, headerOptions: FILE_HEADERS_ONLY }
     const patch = createTwoFilesPatch(...names, a, b, undefined, undefined, options)

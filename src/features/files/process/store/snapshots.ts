@@ -118,6 +118,8 @@ export class Snapshots {
       const privatePaths = findPrivatePaths({
         ...found,
         folder,
+        entries,
+        words: request.named ?? [],
         named: namedInputs,
         tasks: [task, ...open.map(([id]) => id)],
         isAsked: (path) =>
