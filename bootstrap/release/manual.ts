@@ -19,7 +19,7 @@ export const commandTree = (): Command =>
   buildProgram(new Cli({} as CliIo, { version: '' } as CliDeps, FEATURES), () => undefined, true)
 
 export const ownOptions = (command: Command): readonly Option[] =>
-  command.options.filter(({ long }) => !COMMON_OPTIONS.includes(long))
+  command.options.filter(({ long, hidden }) => !hidden && !COMMON_OPTIONS.includes(long))
 
 /** What `--help` prints after the options, such as examples. Commander hands it out only by printing it. */
 export function epilogueOf(command: Command): string {
