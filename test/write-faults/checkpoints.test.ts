@@ -11,6 +11,7 @@ import {
 } from 'node:fs'
 import { join, relative } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { listAdvice } from '../../bootstrap/drill/results/job.ts'
 import { listFileNotices } from '../../src/cli/render/file-notices.ts'
 import type { ExecutionEnd } from '../../src/exec/index.ts'
 import type { RunRequest, TaskView } from '../../src/node/control/index.ts'
@@ -275,6 +276,6 @@ for (const [at, one] of CASES.entries()) {
     expect(attempts).toBeGreaterThan(0)
     expect(saves).toEqual(saves.map(() => expect.toBeOneOf(allowed)))
     expect(lost).toEqual([])
-    if (moment !== 'complete' && attempts === 1) expect(notices).toContain('--restore')
+    if (moment !== 'complete' && attempts === 1) expect(listAdvice(notices).join()).toContain('--restore')
   })
 }

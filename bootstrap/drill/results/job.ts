@@ -13,6 +13,15 @@ const POLL_MS = 50
 /** A backquoted command that fetches files, or says how to. A placeholder such as `FOLDER` cannot be typed as printed. */
 const ADVICE = /`populi (files \d+ (?:--attempt \d+ )?--(?:get|on)[^`]*|cp [a-z]+:[^`]+)`/g
 
+/** Only an incomplete checkpoint may need `--restore`. Any other result that ends up among the displaced files counts as lost. */
+const CHECKPOINT_ADVICE = /known to be complete[^`\n]*`populi (files (\d+) --restore)`/g
+
+/** The commands to type after this output. With `--to`, restored versions take no names. */
+export const listAdvice = (output: string): string[] => [
+  ...Array.from(output.matchAll(ADVICE), ([, command = '']) => command),
+  ...Array.from(output.matchAll(CHECKPOINT_ADVICE), ([, command, id]) => `${command} --to restored-${id}`),
+]
+
 const tasksShape = z.array(
   z.looseObject({
     taskId: z.string(),
@@ -70,7 +79,7 @@ export class Job {
   /** Types a command in the folder. @returns its exit code. */
   async type(...args: readonly string[]): Promise<number | null> {
     const { code, out, err } = await this.round.type(args, this.folder)
-    for (const [, command = ''] of `${out}${err}`.matchAll(ADVICE)) this.advice.add(command)
+    for (const command of listAdvice(`${out}${err}`)) this.advice.add(command)
     if (args[0] === 'wait' && code === 0) for (const text of checkSuccess(this)) this.round.report(text)
     return code
   }
