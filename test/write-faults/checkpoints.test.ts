@@ -81,6 +81,10 @@ const MOMENTS = {
     program.keepOpen(program.write(2, 'optimizer', half(2, 'optimizer')))
   },
   'half written and closed': (program) => void program.write(2, 'model', half(2, 'model')),
+  'at its full size, but half filled': (program) => {
+    program.write(2, 'model')
+    program.write(2, 'optimizer', half(2, 'optimizer').padEnd(content(2, 'optimizer').length))
+  },
   'before a rename': (program) => {
     const location = program.write(2, 'model', undefined, '.tmp')
     renameSync(`${location}.tmp`, location)
@@ -142,7 +146,7 @@ const VIAS = ['submit', 'run', 'a keeper'] as const
 /** `FC_SEED` pairs the cases with other layouts and ways to start. */
 const pick = <One>(all: readonly One[], at: number) =>
   all[(at + Number(process.env['FC_SEED'] ?? 0)) % all.length] as One
-const CASES = Object.entries(ENDS).flatMap(([end, { hasSignal }], endAt) =>
+const ALL_CASES = Object.entries(ENDS).flatMap(([end, { hasSignal }], endAt) =>
   (Object.keys(MOMENTS) as Moment[])
     .filter((moment) => end !== 'success' || moment === 'complete')
     .flatMap((moment, momentAt) =>
@@ -160,6 +164,11 @@ const CASES = Object.entries(ENDS).flatMap(([end, { hasSignal }], endAt) =>
         }),
     ),
 )
+/** Only a rewrite in place shows that a file of the full size may be torn, and a pause or a clean exit says that it is not. */
+const CASES = ALL_CASES.flatMap((one): Case | [] => {
+  if (one.moment !== 'at its full size, but half filled') return one
+  return one.timing === 'at once' ? { ...one, layout: 'in place' } : []
+})
 /** It shares no factor with the lengths of the lists above. */
 const QUICK_EVERY = 19
 
@@ -270,8 +279,9 @@ for (const [at, one] of CASES.entries()) {
   const name = `${via}, checkpoints ${layout}: ${end}, with the second save ${moment} (${timing})`
   test(name, at % QUICK_EVERY === 0 ? {} : NIGHTLY, async () => {
     const { saves, lost, notices, attempts } = await play(one)
-    // Nothing shows that a file in an unknown format was finished in the second before a kill.
-    const isKnown = timing !== 'at once' || (ENDS[end]?.report?.exitCode ?? 128) < 128
+    // Nothing shows that a file in an unknown format was finished in the second before a kill, or in place before an exception.
+    const exitCode = ENDS[end]?.report?.exitCode ?? 128
+    const isKnown = timing !== 'at once' || exitCode < (layout.startsWith('in place') ? 1 : 128)
     const allowed = moment !== 'complete' ? [1] : isKnown ? [2] : [1, 2]
     expect(attempts).toBeGreaterThan(0)
     expect(saves).toEqual(saves.map(() => expect.toBeOneOf(allowed)))

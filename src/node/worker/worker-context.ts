@@ -149,6 +149,7 @@ export interface TaskFiles {
     record: OfferRecord,
     end: Pick<Outcome, 'cause' | 'exitCode'> & {
       readonly termUnixMs?: number | undefined
+      readonly hasRaised?: boolean | undefined
       readonly mayStillWrite?: (() => boolean) | undefined
     },
     signal: AbortSignal,

@@ -62,11 +62,12 @@ export interface CheckpointFile extends Version {
 
 /**
  * - `succeeded`: the command has ended by itself with exit code 0.
+ * - `handled`: it has written after a signal, and nothing points to an exception.
  * - `exited`: it has closed its files, after an error or a signal. A save may have been abandoned.
  * - `killed`: it may have been in the middle of any write.
  * - `lost`: the machine may also have lost its power, and with it whatever was not synced.
  */
-export type CheckpointMoment = 'running' | 'succeeded' | 'exited' | 'killed' | 'lost'
+export type CheckpointMoment = 'running' | 'succeeded' | 'handled' | 'exited' | 'killed' | 'lost'
 
 interface CheckpointFacts {
   readonly moment: CheckpointMoment
@@ -203,6 +204,8 @@ function describe(file: Candidate): 'open' | 'closed' | 'finished' {
   return file.size > 0 && (isSettled(file) || !isTorn(file)) ? 'finished' : 'closed'
 }
 
+const slackOf = (bytes: number): number => Math.max(bytes * ARCHIVE_SLACK.share, ARCHIVE_SLACK.bytes)
+
 /** Whether the content or the size of a file shows that its save has not ended. */
 function isTorn(file: Candidate): boolean {
   const { path, size, history, earlier, isMetadata } = file
@@ -211,7 +214,7 @@ function isTorn(file: Candidate): boolean {
   const form = file.form()
   if (form === 'cut' || form === 'whole') return form === 'cut'
   if (expected === undefined || isMetadata) return false
-  const ofArchive = form === 'terminated' ? Math.max(expected * ARCHIVE_SLACK.share, ARCHIVE_SLACK.bytes) : 0
+  const ofArchive = form === 'terminated' ? slackOf(expected) : 0
   return size < expected - Math.max(ofArchive, isSettled(file) ? expected * SETTLED_SLACK : 0)
 }
 
@@ -219,11 +222,17 @@ function isTorn(file: Candidate): boolean {
 function isProven(file: Candidate, moment: CheckpointMoment): boolean {
   const { size, ino, history, earlier, hasSuccessor, isMetadata } = file
   if (moment === 'lost') return size === 0
-  if (size === 0 || isMetadata || file.form() !== undefined) return true
+  if (size === 0 || isMetadata || file.form() === 'whole') return true
+  const isInPlace = ino === history.complete?.ino
+  const expected = history.skippedBytes ?? earlier?.size ?? size
+  // An exception ends an archive too, so then it must also have the size of the last one.
+  if (file.form() === 'terminated')
+    return !isInPlace || moment !== 'exited' || (size >= expected && size <= expected + slackOf(expected))
   if (history.last?.state === 'open') return false
-  if (moment === 'exited' || hasSuccessor || history.last?.state === 'finished') return true
-  // Under the same inode, the old size may be that of a file which is overwritten without truncation.
-  return history.skippedBytes !== undefined || (size === earlier?.size && ino !== earlier.ino)
+  // The size of such a file says nothing, because it may be allocated ahead or overwritten without truncation.
+  if (isInPlace) return moment === 'handled'
+  if (moment !== 'killed' || hasSuccessor || history.last?.state === 'finished') return true
+  return history.skippedBytes !== undefined || size === earlier?.size
 }
 
 /** A deletion counts once a later save is complete, because many programs delete first. */
@@ -284,7 +293,7 @@ class Saves {
       const isMetadata = size > 0 && Math.max(size, earlier?.size ?? 0) * METADATA_RATIO <= largest
       const candidate = { ...file, history: histories.get(path) ?? {}, earlier, hasSuccessor, isMetadata }
       // A command may end within seconds of the save before, which no poll has judged yet.
-      if (hasSuccessor && (moment === 'exited' || moment === 'killed') && !isTorn(candidate)) {
+      if (hasSuccessor && moment !== 'running' && moment !== 'lost' && !isTorn(candidate)) {
         superseded.push(file)
         byRole.set(roleOf(path), file)
         bySeries.set(seriesOf(path), file)

@@ -272,13 +272,14 @@ export class WorkerFiles implements TaskFiles {
     const execution = resultsIdOf(record, record)
     const { copy, checkpoint } = this.attempts.get(executionIdOf(record)) ?? {}
     const below = copy && checkpoint
-    const { termUnixMs, mayStillWrite } = end
+    const { termUnixMs, hasRaised, mayStillWrite } = end
     const request = {
       execution,
       keptMs: end.cause === 'cancelled' ? LIMITS.cancelledResultsKeptMs : LIMITS.resultsKeptMs,
       below,
       hasSucceeded: end.cause === 'exited' && end.exitCode === 0,
       hasExited: hasExitedItself(end),
+      hasRaised,
       signalUnixMs: termUnixMs,
       origin: record.work && uploadedFolderOf(record.work)?.origin,
       // The node has lost sight of the command, as after a power cut.

@@ -425,6 +425,8 @@ export const FILES_PROCESS_OPERATIONS = {
       hasSucceeded: z.boolean().optional(),
       /** The command has exited instead of being killed. */
       hasExited: z.boolean().optional(),
+      /** The command has ended as after an exception, which may have left a save half done. */
+      hasRaised: z.boolean().optional(),
       /** When the command was asked to end, if it then needed no KILL. */
       signalUnixMs: count.optional(),
       /** The machine may have lost its power while the command ran. */

@@ -26,6 +26,9 @@ const FINAL_STOP_CAUSES: ReadonlySet<StopCause | 'stopped'> = new Set([
   'member-silent',
 ])
 
+/** What a shell returns when TERM has ended it, whatever its program has done on that signal. */
+const EXIT_CODE_OF_TERM = 143
+
 /** Folder copy errors that would recur on any worker, so trying another worker is pointless. */
 const PERMANENT_FOLDER_ERRORS: ReadonlySet<string> = new Set([
   'files.changed',
@@ -117,7 +120,9 @@ class FilesStep implements AttemptStep {
 
   private collect(outcome: Outcome, { termUnixMs, isGpuHeld, remaining }: ExecutionEnd): Promise<Outcome> {
     const mayStillWrite = (): boolean => remaining?.some(({ pid }) => readProcess(pid) !== undefined) ?? true
-    const end = { termUnixMs, ...(!outcome.quiet && !isGpuHeld && { mayStillWrite }) }
+    // Python turns INT into an exception, and then dies of that signal.
+    const hasRaised = outcome.signal === 'SIGINT' || ![0, EXIT_CODE_OF_TERM].includes(outcome.exitCode ?? 0)
+    const end = { termUnixMs, hasRaised, ...(!outcome.quiet && !isGpuHeld && { mayStillWrite }) }
     // A command that ended by itself just before a stop keeps its result.
     const isWanted =
       outcome.cause === 'exited' || this.stopped === undefined || FINAL_STOP_CAUSES.has(this.stopped)

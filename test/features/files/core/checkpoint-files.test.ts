@@ -63,18 +63,23 @@ class Training {
 const first = (files: Record<string, Write>) => new Training().write(files)
 const saved = (files: Record<string, Write>) => first(files).poll()
 const zip = (size: number): Write => ({ size, form: 'terminated' })
+const renamed = (size: number): Write => ({ size, form: 'terminated', isNew: true })
 const open = (size: number): Write => ({ size, open: 'writes' })
 
 test.for<[string, () => Training, exited: string, killed: string]>([
   ['a shorter version', () => saved({ a: 100 }).write({ a: 99 }), '-a', '-a'],
-  ['the same size in place', () => saved({ a: 100 }).write({ a: 100 }), '', '-a'],
+  ['the same size in place', () => saved({ a: 100 }).write({ a: 100 }), '-a', '-a'],
+  ['a longer version in place', () => saved({ a: 100 }).write({ a: 200 }), '-a', '-a'],
+  ['a longer archive in place', () => saved({ a: zip(1e6) }).write({ a: zip(2e6) }), '-a', ''],
+  ['a longer archive, renamed into place', () => saved({ a: zip(9) }).write({ a: renamed(2e6) }), '', ''],
   [
     'the same size, renamed into place',
     () => saved({ a: 100 }).write({ a: { size: 100, isNew: true } }),
     '',
     '',
   ],
-  ['a version that a poll saw closed', () => saved({ a: 100 }).write({ a: 120 }).poll(1), '', ''],
+  ['a version that a poll saw closed', () => saved({ a: 100 }).write({ a: 120 }).poll(1), '-a', '-a'],
+  ['a version that a poll saw settled', () => saved({ a: 100 }).write({ a: 120 }).poll(), '', ''],
   [
     'a version that was open for long',
     () =>
@@ -87,11 +92,12 @@ test.for<[string, () => Training, exited: string, killed: string]>([
   [
     'saves that are too quick to be fetched',
     () => saved({ a: 100 }).write({ a: 100 }).poll(1).write({ a: 100 }),
-    '',
-    '',
+    '-a',
+    '-a',
   ],
   ['half of such a save', () => first({ a: 100 }).poll(1).write({ a: 50 }), '-a', '-a'],
-  ['an archive of nearly the same size', () => saved({ a: zip(1e6) }).write({ a: zip(1e6 - 64) }), '', ''],
+  ['an archive of nearly the same size', () => saved({ a: zip(1e6) }).write({ a: zip(1e6 - 64) }), '-a', ''],
+  ['an archive of the same size', () => saved({ a: zip(1e6) }).write({ a: zip(1e6) }), '', ''],
   [
     'an archive that an exception has closed',
     () => saved({ a: zip(1e6) }).write({ a: zip(5e5) }),
@@ -113,7 +119,7 @@ test.for<[string, () => Training, exited: string, killed: string]>([
   [
     'a save after one that was never fetched',
     () => first({ a: 100 }).poll(1e5, false).write({ a: 100 }),
-    '',
+    '?a',
     '?a',
   ],
   ['half a save right after another', () => first({ e1: 100, e2: 50 }), '-e2', '-e2'],
@@ -152,6 +158,10 @@ test.for<[string, () => Training, exited: string, killed: string]>([
   ],
 ])('after an exit and after a kill: %s', ([, train, exited, killed]) => {
   expect([train().at('exited'), train().at('killed'), train().at('succeeded')]).toEqual([exited, killed, ''])
+})
+
+test('a handler of the signal that ends cleanly has finished its save in place, unless that is shorter', () => {
+  expect([100, 200, 50].map((a) => saved({ a: 100 }).write({ a }).at('handled'))).toEqual(['', '', '-a'])
 })
 
 test('after a power cut, only what was synced is complete, whatever its format says', () => {

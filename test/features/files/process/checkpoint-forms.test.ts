@@ -14,6 +14,9 @@ with open("state.json", "w") as file: json.dump(state, file)
 with open("rows.json", "w") as file: file.write('{"a": 1}\\n{"a": 2}\\n')
 header = json.dumps({"__metadata__": {}, "w": {"data_offsets": [0, 400]}}).encode()
 with open("model.safetensors", "wb") as file: file.write(struct.pack("<Q", len(header)) + header + bytes(400))
+for name, kind, shape, count in [("w.npy", "<f4", "(20, 5)", 400), ("one.npy", "<U100", "()", 400), ("objects.npy", "|O", "(9,)", 400)]:
+    header = ("{'descr': '%s', 'fortran_order': False, 'shape': %s, }" % (kind, shape)).ljust(117).encode() + b"\\n"
+    with open(name, "wb") as file: file.write(b"\\x93NUMPY\\x01\\x00" + struct.pack("<H", len(header)) + header + bytes(count))
 with open("raw", "wb") as file: file.write(bytes(400))
 `
 
@@ -32,6 +35,9 @@ test('files that Python has written are told from their first three quarters, an
     'state.json': 'whole cut',
     'rows.json': 'undefined cut',
     'model.safetensors': 'whole cut',
+    'w.npy': 'whole cut',
+    'one.npy': 'whole cut',
+    'objects.npy': 'undefined undefined',
     raw: 'undefined undefined',
   }
   expect(

@@ -11,6 +11,13 @@ const [ZIP_START, ZIP_END] = ['PK\x03\x04', 'PK\x05\x06']
 const SAFETENSORS_LENGTH_BYTES = 8
 /** The opcode PROTO, the protocol 4 or 5, and FRAME. */
 const PICKLE_STARTS = ['\x80\x04\x95', '\x80\x05\x95']
+const NPY_START = '\x93NUMPY'
+/** The start, the version, and the length of the header in version 1. Later versions have two more bytes. */
+const NPY_PREFIX_BYTES = 10
+const NPY_HEADER_BYTES_MAX = 4096
+/** The header of an array with items of one fixed size. It ends with the first newline. */
+const NPY_HEADER = /^[^{]*\{'descr': '[<>|=]([biufcSUV])(\d+)'.*'shape': \(([\d, ]*)\).*\n/
+const NPY_CHARACTER_BYTES = 4
 
 type Read = (position: number, length: number) => Buffer
 
@@ -38,6 +45,7 @@ function judgeContent(path: string, size: number, read: Read): CheckpointForm {
   // joblib puts arrays between the opcodes, and other programs append them, so only the presence of STOP says something.
   if (PICKLE_STARTS.some((start) => head.startsWith(start)))
     return read(size - 1, 1).toString() === '.' ? 'terminated' : undefined
+  if (head.startsWith(NPY_START)) return judgeNpy(size, read)
   if (path.endsWith('.safetensors') && head.endsWith('{')) return judgeSafetensors(size, read)
   if (path.endsWith('.json') && /^\s*[[{]/.test(head) && size <= JSON_BYTES_MAX)
     return judgeJson(read(0, size).toString())
@@ -55,6 +63,18 @@ function judgeSafetensors(size: number, read: Read): CheckpointForm {
   return Object.values(tensors).some(({ data_offsets: [, end = 0] = [] }) => end > dataBytes)
     ? 'cut'
     : 'whole'
+}
+
+function judgeNpy(size: number, read: Read): CheckpointForm {
+  const text = read(NPY_PREFIX_BYTES, NPY_HEADER_BYTES_MAX).toString('latin1')
+  const [header, kind, width, shape = ''] = NPY_HEADER.exec(text) ?? []
+  if (header === undefined) return undefined
+  const itemBytes = Number(width) * (kind === 'U' ? NPY_CHARACTER_BYTES : 1)
+  const dataBytes = (shape.match(/\d+/g) ?? []).reduce((bytes, length) => bytes * Number(length), itemBytes)
+  const missing = NPY_PREFIX_BYTES + header.length + dataBytes - size
+  if (missing === 0) return 'whole'
+  // A longer file has further arrays.
+  return missing > 0 ? 'cut' : undefined
 }
 
 function judgeJson(text: string): CheckpointForm {

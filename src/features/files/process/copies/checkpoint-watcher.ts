@@ -123,6 +123,7 @@ export class CheckpointWatcher {
       below = this.record?.below,
       hasSucceeded,
       hasExited,
+      hasRaised,
       signalUnixMs,
       isInterrupted,
     }: FilesOpRequest<'collect'>,
@@ -143,7 +144,8 @@ export class CheckpointWatcher {
     const hasHandled = files.some(
       ({ path, mtimeMs }) => mtimeMs > (signalUnixMs ?? mtimeMs) && !isLogPath(path),
     )
-    const failure = hasExited || hasHandled ? 'exited' : 'killed'
+    const unclean = hasExited || hasHandled ? 'exited' : 'killed'
+    const failure = hasHandled && !hasRaised ? 'handled' : unclean
     const moment = isInterrupted ? 'lost' : hasSucceeded ? 'succeeded' : failure
     const { incomplete, unproven, retained } = this.judge(moment, below, files, results, before)
     const dangling = moment === 'succeeded' ? [] : listDangling(entries, new Set(incomplete), before, below)
