@@ -7,6 +7,7 @@ import { LIMITS } from '../../../base/index.ts'
 import {
   isLogPath,
   isMarkerPath,
+  isNumberedPath,
   isOccasionalPath,
   isTemporaryPath,
   seriesOf,
@@ -38,6 +39,8 @@ export const checkpointHistorySchema = z.object({
   last: versionSchema.extend({ state: z.enum(['open', 'closed', 'finished']) }).optional(),
   /** The size of a finished version that the command has replaced before it was judged complete. */
   skippedBytes: z.number().optional(),
+  /** An earlier version was complete too. */
+  isRewritten: z.boolean().optional(),
   /** The command appends to it. */
   isLog: z.boolean().optional(),
 })
@@ -93,7 +96,7 @@ export interface CheckpointVerdict {
 }
 
 /** A complete version, with which a newer one is compared. */
-interface Reference extends Version, Pick<CheckpointHistory, 'stored' | 'isForeign'> {
+interface Reference extends Version, Pick<CheckpointHistory, 'stored' | 'isForeign' | 'isRewritten'> {
   readonly path: string
 }
 
@@ -143,8 +146,8 @@ function judgeInside({ moment, files, gone, ...facts }: Omit<CheckpointFacts, 'b
   for (const file of changed) histories.set(file.path, advance(histories.get(file.path) ?? {}, file))
   const isLog = ({ path }: { readonly path: string }): boolean =>
     isLogPath(path) || histories.get(path)?.isLog === true
-  const known = [...histories].flatMap(([path, { complete, stored, isForeign }]) =>
-    complete && !isLog({ path }) ? { ...complete, path, stored, isForeign } : [],
+  const known = [...histories].flatMap(([path, { complete, stored, isForeign, isRewritten }]) =>
+    complete && !isLog({ path }) ? { ...complete, path, stored, isForeign, isRewritten } : [],
   )
   const saves = new Saves(
     known,
@@ -163,6 +166,7 @@ function judgeInside({ moment, files, gone, ...facts }: Omit<CheckpointFacts, 'b
   for (const file of changed.filter(({ path }) => states.get(path) === 'complete'))
     histories.set(file.path, {
       complete: versionOf(file),
+      isRewritten: histories.get(file.path)?.complete !== undefined,
       ...(histories.get(file.path)?.stored && { stored: 'earlier' }),
     })
   const isWriting = (file: Candidate): boolean =>
@@ -362,16 +366,19 @@ class Saves {
       return source !== folder || mtimeMs >= beganMs || shards.has(withoutNumbers(nameOf(path)))
     }
     // A command that has saved twice without a file does not save it every time.
-    const lacksFile =
-      saved.some(({ history }) => history.skippedBytes === undefined) &&
-      (this.references.get(source) ?? []).some(isLacking)
+    const lacking = saved.some(({ history }) => history.skippedBytes === undefined)
+      ? (this.references.get(source) ?? []).filter(isLacking)
+      : []
     const isAwaited = ({ path, earlier, now, isMetadata }: Candidate): boolean =>
       isOfLastSave(earlier) && !isOccasionalPath(path) && !(now && isMetadata)
-    const failedSeries = new Set(failed.filter(isAwaited).map(({ path }) => seriesOf(path)))
+    const awaited = failed.filter(isAwaited)
     // `epoch-4.pt` does not wait for `epoch-5.pt`.
-    const waits = (file: Candidate): boolean =>
-      failedSeries.size > Number(isStepInSeries(file) && failedSeries.has(seriesOf(file.path)))
-    return saved.filter((file) => lacksFile || waits(file))
+    const waitsFor = (file: Candidate, { path, earlier }: Candidate): boolean =>
+      !(isStepInSeries(file) && seriesOf(path) === seriesOf(file.path)) &&
+      (path === earlier?.path || needs(file, earlier))
+    return saved.filter(
+      (file) => lacking.some((one) => needs(file, one)) || awaited.some((one) => waitsFor(file, one)),
+    )
   }
 
   /** The files that form one checkpoint with a failed one: those of a subfolder, and those of a first save. */
@@ -405,6 +412,15 @@ class Saves {
     )
   }
 }
+
+/** `last.pt` is whole without the successor of `epoch-3.pt` or `sample-3.png`. A note that may point to that file is not, nor is a shard. */
+const needs = (file: Candidate, other: Reference | undefined): boolean =>
+  other === undefined ||
+  other.isRewritten === true ||
+  !isNumberedPath(other.path) ||
+  file.path !== file.earlier?.path ||
+  file.size * METADATA_RATIO <= other.size ||
+  withoutNumbers(file.path) === withoutNumbers(other.path)
 
 /** Whether a file is a save of its own, which a later one in the same folder has followed. */
 const isStepInSeries = ({ path, earlier, hasSuccessor }: Candidate): boolean =>

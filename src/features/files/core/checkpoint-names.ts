@@ -26,5 +26,9 @@ export const isOccasionalPath = (path: string): boolean => OCCASIONAL.test(nameO
 /** What successive checkpoints such as `epoch-3.pt` and `epoch-4.pt` share. */
 export const seriesOf = (path: string): string => path.replace(NUMBER, (_, kept?: string) => kept ?? '0')
 
+/** Whether the name has a number that may count the saves. */
+export const isNumberedPath = (path: string): boolean =>
+  Array.from(nameOf(path).matchAll(NUMBER)).some(([, kept]) => kept === undefined)
+
 /** What the shards of one checkpoint share too. */
 export const withoutNumbers = (path: string): string => path.replace(/\d+/g, '0')

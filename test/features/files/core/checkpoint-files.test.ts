@@ -138,6 +138,34 @@ test.for<[string, () => Training, exited: string, killed: string]>([
     '',
     '',
   ],
+  [
+    'a save without the next file of a numbered series',
+    () => saved({ last: zip(900), epoch2: zip(900), samples_2: 50 }).write({ last: renamed(900) }),
+    '',
+    '',
+  ],
+  [
+    'a save with half of that file',
+    () => saved({ last: zip(900), epoch2: zip(900) }).write({ last: renamed(900), epoch3: zip(9) }),
+    '-epoch3',
+    '-epoch3',
+  ],
+  [
+    'a note that points to the missing file',
+    () => saved({ latest: 9, epoch2: 1e6 }).write({ latest: renamed(9) }),
+    '-latest',
+    '-latest',
+  ],
+  [
+    'a save without a numbered file that every save rewrites',
+    () =>
+      saved({ a: 9, state_0: 9 })
+        .write({ a: 9, state_0: 9 })
+        .poll()
+        .write({ a: renamed(9) }),
+    '-a',
+    '-a',
+  ],
   ['a temporary file', () => saved({ a: 100 }).write({ a: zip(100), 'a.tmp': 50 }), '', ''],
   [
     'logs',
@@ -179,6 +207,10 @@ test('a running command: a doubt holds a closed file back only until its next sa
     expect(doubted().at('running', LIMITS.checkpointWriteMsMax)).toBe('')
     expect(doubted().write(files).poll().at('running')).toBe('')
   }
+})
+
+test('a running command: a file does not wait for the next one of a numbered series', () => {
+  expect(saved({ last: 9, epoch2: 9 }).write({ last: 9 }).poll().at('running')).toBe('')
 })
 
 test('a running command: a file waits for the rest of its save, but not for the next one or a log', () => {
