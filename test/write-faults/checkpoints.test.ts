@@ -289,3 +289,32 @@ for (const [at, one] of CASES.entries()) {
     if (moment !== 'complete' && attempts === 1) expect(listAdvice(notices).join()).toContain('--restore')
   })
 }
+
+test.for(['submit', 'a keeper'] as const)(
+  '%s: a checkpoint that was fetched in its save is not called deleted',
+  async (via) => {
+    const world = new World(via === 'a keeper' ? 2 : 1)
+    const user = new User(world)
+    await world.start()
+    onTestFinished(() => world.stop())
+    user.edit('train.py', '')
+    const found: unknown[] = []
+    const task = await start(user, via, {}, (command) => {
+      if (world.commands.length > 1) return void found.push(readCheckpoints(command.spec.cwd ?? ''))
+      command.runsMs = 1e9
+      command.write('ck/last', content(1, 'model'))
+      command.after(SECOND_SAVE_MS, () => command.write('ck/last', half(2, 'model')))
+    })
+    await world.until('the command runs', () => world.commands.length > 0)
+    await world.time.run(SECOND_SAVE_MS + 1000)
+    await user.type('get', () => user.client.results(task.taskId, { does: 'get' }))
+    await user.cancel(task)
+    await user.wait(task)
+    await user.wait(await user.type('retry', () => user.client.retry(task.taskId, { onlyFailed: false })))
+    await user.followAdvice(task.taskId)
+    const notices = listFileNotices(await user.type('task', () => user.client.task(task.taskId)))
+    expect(notices.map(({ text }) => text).join('\n')).not.toContain('the command deleted')
+    const complete = { 'ck/last': content(1, 'model') }
+    expect([...found, readCheckpoints(world.folder)]).toEqual([complete, complete])
+  },
+)

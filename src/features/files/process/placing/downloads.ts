@@ -356,7 +356,10 @@ export class Downloads {
       // The fetched version of a damaged file may be the only good one.
       const growsInPlace = earlier.some(isLiveMarker)
       const mirrored = growsInPlace && !isKept ? listMirrored(store, folder, result, results) : []
-      const vanished = damaged.length > 0 ? [] : [...findVanished(earlier, result, results), ...mirrored]
+      const missing = damaged.length > 0 ? [] : [...findVanished(earlier, result, results), ...mirrored]
+      // The command still has the checkpoints that were sent as incomplete.
+      const sent = new Set(pathsOf(came.entries))
+      const vanished = missing.filter((path) => !sent.has(`${INCOMPLETE_FOLDER_NAME}/${path}`))
       const deleted = [...new Set([...came.deleted, ...vanished])]
       const files = deleted.filter(
         (path) => base.has(path) && base.get(path)?.kind !== 'folder' && !isJournalOfResult(path, results),
