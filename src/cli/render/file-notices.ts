@@ -210,7 +210,7 @@ function listLeftPathNotices(view: TaskView, folder: Folder): Notice[] {
     }),
     ...notice('files.checkpoints_unused', {
       cause:
-        'were written just before the command ended and may be incomplete, but no earlier ones were fetched',
+        'were written just before the command ended and may be incomplete or from different saves, but no earlier ones were fetched',
       paths: pathsFor('unproven'),
     }),
     ...notice('files.other_folder', {

@@ -17,6 +17,8 @@ import { nameOf, parentOf } from './entry.ts'
 
 /** The files of one save are finished within this time of each other. */
 const SAVE_SPAN_MS = 60_000
+/** The pause between two saves is at least this much longer than that between the files of one. */
+const SAVE_PAUSE_MS = 1000
 /** An archive with the same tensors varies by its padding and its pickled numbers. */
 const ARCHIVE_SLACK = { share: 0.01, bytes: 256 }
 /** A file that a running command has closed and left alone is doubted only if it has lost more than this share. */
@@ -37,8 +39,8 @@ export const checkpointHistorySchema = z.object({
   isForeign: z.boolean().optional(),
   /** A newer version at the last poll. `finished`: it was closed, and nothing spoke against it. */
   last: versionSchema.extend({ state: z.enum(['open', 'closed', 'finished']) }).optional(),
-  /** The size of a finished version that the command has replaced before it was judged complete. */
-  skippedBytes: z.number().optional(),
+  /** A finished version that the command has replaced before it was judged complete. */
+  skipped: versionSchema.optional(),
   /** An earlier version was complete too. */
   isRewritten: z.boolean().optional(),
   /** The command appends to it. */
@@ -200,7 +202,7 @@ function advance({ last, ...history }: CheckpointHistory, file: CheckpointFile):
   const isAppended = file.now?.open === 'appends' || history.isLog === true
   const isLog = isAppended && file.size >= (history.complete?.size ?? 0)
   if (isSame(file, last)) return { ...history, isLog, last }
-  return { ...history, isLog, ...(last?.state === 'finished' && { skippedBytes: last.size }) }
+  return { ...history, isLog, ...(last?.state === 'finished' && { skipped: versionOf(last) }) }
 }
 
 function describe(file: Candidate): 'open' | 'closed' | 'finished' {
@@ -213,7 +215,7 @@ const slackOf = (bytes: number): number => Math.max(bytes * ARCHIVE_SLACK.share,
 /** Whether the content or the size of a file shows that its save has not ended. */
 function isTorn(file: Candidate): boolean {
   const { path, size, history, earlier, isMetadata } = file
-  const expected = history.skippedBytes ?? earlier?.size
+  const expected = history.skipped?.size ?? earlier?.size
   if (size === 0) return expected === undefined ? !isMarkerPath(path) && !isSettled(file) : expected > 0
   const form = file.form()
   if (form === 'cut' || form === 'whole') return form === 'cut'
@@ -227,8 +229,8 @@ function isProven(file: Candidate, moment: CheckpointMoment): boolean {
   const { size, ino, history, earlier, hasSuccessor, isMetadata } = file
   if (moment === 'lost') return size === 0
   if (size === 0 || isMetadata || file.form() === 'whole') return true
-  const isInPlace = ino === history.complete?.ino
-  const expected = history.skippedBytes ?? earlier?.size ?? size
+  const isInPlace = ino === (history.skipped ?? history.complete)?.ino
+  const expected = history.skipped?.size ?? earlier?.size ?? size
   // An exception ends an archive too, so then it must also have the size of the last one.
   if (file.form() === 'terminated')
     return !isInPlace || moment !== 'exited' || (size >= expected && size <= expected + slackOf(expected))
@@ -236,7 +238,7 @@ function isProven(file: Candidate, moment: CheckpointMoment): boolean {
   // The size of such a file says nothing, because it may be allocated ahead or overwritten without truncation.
   if (isInPlace) return moment === 'handled'
   if (moment !== 'killed' || hasSuccessor || history.last?.state === 'finished') return true
-  return history.skippedBytes !== undefined || size === earlier?.size
+  return history.skipped !== undefined || size === earlier?.size
 }
 
 /** A deletion counts once a later save is complete, because many programs delete first. */
@@ -316,6 +318,8 @@ class Saves {
     const states = new Map(this.candidates.map((file) => [file.path, this.judgeAlone(file)]))
     for (const [folder, files] of Map.groupBy(this.candidates, ({ path }) => parentOf(path))) {
       const failed = files.filter(({ path }) => states.get(path) === 'incomplete' && !isTemporaryPath(path))
+      for (const file of listMixed(files))
+        if (!isOverdue(file) && states.get(file.path) === 'complete') states.set(file.path, this.doubt(file))
       const parts = [...this.listPartial(folder, files, failed), ...this.listBeside(folder, files, failed)]
       for (const file of parts) if (!isOverdue(file)) states.set(file.path, 'incomplete')
       for (const { path } of this.listUnfetched(folder, failed)) states.set(path, 'incomplete')
@@ -327,8 +331,11 @@ class Saves {
     if (this.moment === 'running')
       return isOverdue(file) || (isSettled(file) && !isTorn(file)) ? 'complete' : 'incomplete'
     if (isTorn(file)) return 'incomplete'
-    if (isProven(file, this.moment)) return 'complete'
-    const { earlier } = file
+    return isProven(file, this.moment) ? 'complete' : this.doubt(file)
+  }
+
+  private doubt({ earlier }: Candidate): State {
+    if (this.moment === 'running') return 'incomplete'
     return earlier && (earlier.stored || this.intact.has(earlier.path)) ? 'incomplete' : 'unproven'
   }
 
@@ -366,7 +373,7 @@ class Saves {
       return source !== folder || mtimeMs >= beganMs || shards.has(withoutNumbers(nameOf(path)))
     }
     // A command that has saved twice without a file does not save it every time.
-    const lacking = saved.some(({ history }) => history.skippedBytes === undefined)
+    const lacking = saved.some(({ history }) => history.skipped === undefined)
       ? (this.references.get(source) ?? []).filter(isLacking)
       : []
     const isAwaited = ({ path, earlier, now, isMetadata }: Candidate): boolean =>
@@ -411,6 +418,29 @@ class Saves {
         Math.abs(mtimeMs - earlier.mtimeMs) <= SAVE_SPAN_MS,
     )
   }
+}
+
+/** Files of two saves that were too quick to be complete: one used to follow the other closely, and is now a whole pause older. */
+function listMixed(files: readonly Candidate[]): Candidate[] {
+  const parts = files.filter(
+    ({ path, history }) =>
+      !isTemporaryPath(path) &&
+      !isOccasionalPath(path) &&
+      (history.skipped !== undefined || !isNumberedPath(path)),
+  )
+  const mixed = new Set<Candidate>()
+  for (const ahead of parts) {
+    const savedMs = ahead.history.skipped?.mtimeMs
+    if (savedMs === undefined) continue
+    for (const behind of parts) {
+      const { mtimeMs, history } = behind
+      const followedMs =
+        history.skipped && history.skipped.mtimeMs >= savedMs ? history.skipped.mtimeMs : mtimeMs
+      if (followedMs >= savedMs && followedMs - savedMs + SAVE_PAUSE_MS < ahead.mtimeMs - mtimeMs)
+        mixed.add(ahead).add(behind)
+    }
+  }
+  return [...mixed]
 }
 
 /** `last.pt` is whole without the successor of `epoch-3.pt` or `sample-3.png`. A note that may point to that file is not, nor is a shard. */

@@ -30,6 +30,11 @@ class Training {
     return this
   }
 
+  wait(ms: number) {
+    this.nowMs += ms
+    return this
+  }
+
   /** @param isFetched the submitter is on. */
   poll(afterMs: number = LIMITS.checkpointSettledMs, isFetched = true) {
     this.nowMs += afterMs
@@ -95,6 +100,7 @@ test.for<[string, () => Training, exited: string, killed: string]>([
     '-a',
     '-a',
   ],
+  ['such saves from the start', () => first({ a: 100 }).poll(1).write({ a: 100 }), '?a', '?a'],
   ['half of such a save', () => first({ a: 100 }).poll(1).write({ a: 50 }), '-a', '-a'],
   ['an archive of nearly the same size', () => saved({ a: zip(1e6) }).write({ a: zip(1e6 - 64) }), '-a', ''],
   ['an archive of the same size', () => saved({ a: zip(1e6) }).write({ a: zip(1e6) }), '', ''],
@@ -186,6 +192,20 @@ test.for<[string, () => Training, exited: string, killed: string]>([
   ],
 ])('after an exit and after a kill: %s', ([, train, exited, killed]) => {
   expect([train().at('exited'), train().at('killed'), train().at('succeeded')]).toEqual([exited, killed, ''])
+})
+
+test('saves that are too quick to be complete: an end between two files gives the stored pair, or a doubt', () => {
+  const [model, optimizer] = [{ model: renamed(900) }, { optimizer: renamed(900) }]
+  const quickly = (training: Training) => training.write(model).write(optimizer).poll(4000).write(model)
+  const later = (training: Training) => quickly(training).write(optimizer).wait(4000).write(model)
+  for (const train of [quickly, later]) {
+    const stored = () => train(saved({ model: 900, optimizer: 900 }))
+    expect(stored().at('exited')).toBe('-model -optimizer')
+    expect(stored().poll().at('running')).toBe('-model -optimizer')
+    expect(train(new Training()).at('exited')).toBe('?model ?optimizer')
+    expect(stored().write(optimizer).at('exited')).toBe('')
+    expect(stored().poll(1).write(optimizer).poll().at('running')).toBe('')
+  }
 })
 
 test('a handler of the signal that ends cleanly has finished its save in place, unless that is shorter', () => {

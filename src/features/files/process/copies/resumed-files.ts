@@ -41,7 +41,7 @@ export async function restoreRecentCheckpoints(
   return [
     ...notice('files.checkpoints_unused', {
       cause:
-        'were written just before the interruption and may be incomplete, but no earlier ones were fetched',
+        'were written just before the interruption and may be incomplete or from different saves, but no earlier ones were fetched',
       paths: unproven,
     }),
     ...notice('files.checkpoints_unused', {
