@@ -167,7 +167,9 @@ const ALL_CASES = Object.entries(ENDS).flatMap(([end, { hasSignal }], endAt) =>
 /** Only a rewrite in place shows that a file of the full size may be torn, and a pause or a clean exit says that it is not. */
 const CASES = ALL_CASES.flatMap((one): Case | [] => {
   if (one.moment !== 'at its full size, but half filled') return one
-  return one.timing === 'at once' ? { ...one, layout: 'in place' } : []
+  // These commands outlast SIGTERM for their whole grace, which is such a pause.
+  const pauses = one.timing !== 'at once' || (ENDS[one.end]?.hasSignal && one.end !== 'Ctrl-C')
+  return pauses ? [] : { ...one, layout: 'in place' }
 })
 /** It shares no factor with the lengths of the lists above. */
 const QUICK_EVERY = 19
