@@ -164,12 +164,12 @@ const ALL_CASES = Object.entries(ENDS).flatMap(([end, { hasSignal }], endAt) =>
         }),
     ),
 )
-/** Only a rewrite in place shows that a file of the full size may be torn, and a pause or a clean exit says that it is not. */
+/** Only a pause or a clean exit says that a file of the full size is not torn. */
 const CASES = ALL_CASES.flatMap((one): Case | [] => {
   if (one.moment !== 'at its full size, but half filled') return one
   // These commands outlast SIGTERM for their whole grace, which is such a pause.
   const pauses = one.timing !== 'at once' || (ENDS[one.end]?.hasSignal && one.end !== 'Ctrl-C')
-  return pauses ? [] : { ...one, layout: 'in place' }
+  return pauses ? [] : one
 })
 /** It shares no factor with the lengths of the lists above. */
 const QUICK_EVERY = 19
@@ -281,9 +281,9 @@ for (const [at, one] of CASES.entries()) {
   const name = `${via}, checkpoints ${layout}: ${end}, with the second save ${moment} (${timing})`
   test(name, at % QUICK_EVERY === 0 ? {} : NIGHTLY, async () => {
     const { saves, lost, notices, attempts } = await play(one)
-    // Nothing shows that a file in an unknown format was finished in the second before a kill, or in place before an exception.
+    // Nothing shows that a file in an unknown format was finished in the second before a kill or an exception.
     const exitCode = ENDS[end]?.report?.exitCode ?? 128
-    const isKnown = timing !== 'at once' || exitCode < (layout.startsWith('in place') ? 1 : 128)
+    const isKnown = timing !== 'at once' || exitCode === 0
     const allowed = moment !== 'complete' ? [1] : isKnown ? [2] : [1, 2]
     expect(attempts).toBeGreaterThan(0)
     expect(saves).toEqual(saves.map(() => expect.toBeOneOf(allowed)))

@@ -50,9 +50,10 @@ export type CheckpointHistory = Readonly<z.infer<typeof checkpointHistorySchema>
 
 /**
  * What the content says. `whole`: it has the length that its header or syntax demands. `terminated`: it has the end marker of an archive,
- * which a library also writes after an exception. `cut`: it lacks either.
+ * which a library also writes after an exception. `cut`: it lacks either. `allocated`: it has its length before its data, so
+ * even a handler that only exits leaves it looking whole.
  */
-export type CheckpointForm = 'whole' | 'terminated' | 'cut' | undefined
+export type CheckpointForm = 'whole' | 'terminated' | 'cut' | 'allocated' | undefined
 
 export interface CheckpointFile extends Version {
   readonly path: string
@@ -236,7 +237,8 @@ function isProven(file: Candidate, moment: CheckpointMoment): boolean {
     return !isInPlace || moment !== 'exited' || (size >= expected && size <= expected + slackOf(expected))
   if (history.last?.state === 'open') return false
   // The size of such a file says nothing, because it may be allocated ahead or overwritten without truncation.
-  if (isInPlace) return moment === 'handled'
+  const isNextOfSeries = earlier !== undefined && earlier.path !== file.path && !hasSuccessor
+  if (isInPlace || isNextOfSeries) return moment === 'handled' && file.form() !== 'allocated'
   if (moment !== 'killed' || hasSuccessor || history.last?.state === 'finished') return true
   return history.skipped !== undefined || size === earlier?.size
 }

@@ -9,8 +9,9 @@ const LOG =
 const TEMPORARY = /(^|[./_-])tmp|\.(temp|part|partial|lock|pid)$|~$/
 const MARKER = /^[._]|done|success|complete|finish|ready|commit|\bok\b/i
 const OCCASIONAL = /best|config|hparams|args/i
-/** A number after one of these words names a run or a shard. Any other number counts the saves. */
-const NUMBER = /((?:seed|run|fold|trial|version|member|shard|part|rank|-of)[_=-]?\d+|\d+(?=-of-))|\d+/gi
+/** A number after one of these words names a run or a shard, and one as in `.h5` a format. Any other number counts the saves. */
+const NUMBER =
+  /((?:seed|run|fold|trial|version|member|shard|part|rank|-of)[_=-]?\d+|\d+(?=-of-)|\.[a-z]{1,3}\d$)|\d+/gi
 
 /** A log is useful however far it was written, and so is a database with its journal. */
 export const isLogPath = (path: string): boolean => LOG.test(nameOf(path))

@@ -74,6 +74,7 @@ const open = (size: number): Write => ({ size, open: 'writes' })
 test.for<[string, () => Training, exited: string, killed: string]>([
   ['a shorter version', () => saved({ a: 100 }).write({ a: 99 }), '-a', '-a'],
   ['the same size in place', () => saved({ a: 100 }).write({ a: 100 }), '-a', '-a'],
+  ['the next of a series at its full size', () => saved({ e1: 100 }).write({ e2: 100 }), '-e2', '-e2'],
   ['a longer version in place', () => saved({ a: 100 }).write({ a: 200 }), '-a', '-a'],
   ['a longer archive in place', () => saved({ a: zip(1e6) }).write({ a: zip(2e6) }), '-a', ''],
   ['a longer archive, renamed into place', () => saved({ a: zip(9) }).write({ a: renamed(2e6) }), '', ''],
@@ -210,6 +211,22 @@ test('saves that are too quick to be complete: an end between two files gives th
 
 test('a handler of the signal that ends cleanly has finished its save in place, unless that is shorter', () => {
   expect([100, 200, 50].map((a) => saved({ a: 100 }).write({ a }).at('handled'))).toEqual(['', '', '-a'])
+})
+
+test('a handler may have left an allocated file half filled, unless it has renamed it into place', () => {
+  const at = (a: Write) => saved({ a: 100 }).write({ a }).at('handled')
+  expect([at({ size: 100, form: 'allocated' }), at({ size: 100, form: 'allocated', isNew: true })]).toEqual([
+    '-a',
+    '',
+  ])
+})
+
+test('a renamed file waits for the one that is still temporary', () => {
+  const save = {
+    'm.npy': { size: 400, form: 'whole', isNew: true },
+    'm.h5.tmp': { size: 800, form: 'allocated' },
+  } as const
+  expect(saved({ 'm.npy': 400, 'm.h5': 800 }).write(save).at('exited')).toContain('-m.npy')
 })
 
 test('after a power cut, only what was synced is complete, whatever its format says', () => {
