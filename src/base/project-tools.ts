@@ -37,7 +37,7 @@ export const PROJECT_TOOLS = {
     /^(requirements.*\.txt|pyproject\.toml|(environment|conda-lock)\.ya?ml|(uv|poetry|pdm|pixi|Pipfile|yarn|bun|Gemfile|composer|renv)\.lock|package(-lock)?\.json|pnpm-lock\.yaml|Manifest\.toml)$/,
   /** Besides the lock files, these can have the address of an index or repository, with its password. */
   installerFiles:
-    /(^|\/)((constraints|reqs|[^/]*requirements)[^/]*\.(txt|in)|req(uirement)?s\/[^/]+\.(txt|in)|(uv|pixi|pdm|poetry|auth|pylock(\.[^/]+)?)\.toml|(conda|env(ironment)?)([-_.][^/]*)?\.ya?ml|pip\.(conf|ini)|Pipfile|setup\.(cfg|py)|\.(npmrc|yarnrc(\.yml)?|(conda|mamba)rc|gitmodules|git\/config))$/,
+    /(^|\/)((constraints|reqs|[^/]*requirements)[^/]*\.(txt|in)|req(uirement)?s\/[^/]+\.(txt|in)|(uv|pixi|pdm|poetry|auth|pylock(\.[^/]+)?)\.toml|(conda|env(ironment)?)([-_.][^/]*)?\.ya?ml|[^/]+\.lock|pip\.(conf|ini)|Pipfile|setup\.(cfg|py)|\.(npmrc|yarnrc(\.yml)?|(conda|mamba)rc|gitmodules|git\/config))$/,
   /** Tools generate these beside the sources, and git often ignores them: the version of Python, translations, and modules. */
   generatedInputs: /^(\.python-version|_version\.py|.+(\.mo|_pb2(_grpc)?\.py|\.(cpython-[^.]+|abi3)\.so))$/,
   /** For each of these files: the setup that installs its packages, and the error that shows their lack. */

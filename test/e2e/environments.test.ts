@@ -184,7 +184,7 @@ describe.runIf(canRunLaptopAndDesk())('a worker that has none of the packages', 
     index.pth = '# another build'
     expect(await type(`$RUN -- ${SHOW}`)).toMatchObject({
       code: 1,
-      err: expect.stringContaining('lacks tiny (the index has other code under its version'),
+      err: expect.stringContaining('lacks tiny (the index has other files under its version'),
     })
   })
 

@@ -45,7 +45,7 @@ const PLACES = [
   ],
   [`echo '  -i ${LOGIN}' | iconv -t utf-16 >requirements.txt`, '-- env true', 'requirements.txt'],
   [`printf '[[tool.uv.index]]\\nurl = "${IN_PATH}"' >pyproject.toml`, '-- env true', 'pyproject.toml'],
-  [`echo 'source = { registry = "${IN_PATH}" }' >uv.lock`, '-- env true', 'uv.lock'],
+  [`echo 'source = { registry = "${IN_PATH}" }' >a.py.lock`, '-- env true', 'a.py.lock'],
   [`echo ${TOKEN} >poetry.lock; echo poetry.lock >>.gitignore`, '-- env true', 'poetry.lock'],
   [`echo ${TOKEN} >.env`, '-- env true', '.env'],
   [`echo ${TOKEN} >.netrc; echo .netrc >>.gitignore`, '-- env true --netrc-file .netrc', '.netrc'],

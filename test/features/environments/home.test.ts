@@ -13,8 +13,17 @@ import { findEnvironment } from '../../../src/features/environments/cli/find-env
 import { withNodePackages } from '../../../src/features/environments/cli/node-packages.ts'
 import { activate } from '../../../src/features/environments/core/activation.ts'
 import { addUvIndexes, restoreCredentials } from '../../../src/features/environments/core/credentials.ts'
-import { installedSchema, localPackagesSchema } from '../../../src/features/environments/core/installed.ts'
-import { hasTrueHashes } from '../../../src/features/environments/node/home/installed-files.ts'
+import {
+  compareDigests,
+  installedSchema,
+  isUnrelated,
+  localPackagesSchema,
+} from '../../../src/features/environments/core/installed.ts'
+import {
+  hasTrueHashes,
+  readDigest,
+  readModuleHashes,
+} from '../../../src/features/environments/node/home/installed-files.ts'
 import { EnvironmentRecorder } from '../../../src/features/environments/node/home/recorder.ts'
 import { pack, unpack } from '../../../src/features/environments/node/packing.ts'
 import { withUrlSecrets } from '../../../src/features/environments/node/url-secrets.ts'
@@ -252,6 +261,10 @@ test("`uv run` gets the user's indexes after those of its project, and none of p
   write({ '.config/uv/uv.toml': 'index-url = "https://mirror"\n[[index]]\nurl = "https://user"' })
   expect(await read()).toEqual({ UV_INDEX: 'https://own https://user' })
   write({ 'p/pyproject.toml': '' })
+  expect(addUvIndexes((await find('uv run a.py')) ?? {}, { UV_INDEX: 'https://given' })).toMatchObject({
+    UV_INDEX: 'https://given',
+    UV_EXTRA_INDEX_URL: 'https://user',
+  })
   expect(await read()).toEqual({ UV_INDEX: 'https://user', UV_DEFAULT_INDEX: 'https://mirror' })
 })
 
@@ -392,6 +405,33 @@ test.each([
     expect(await hasTrueHashes(join(root, 'site/six-1.dist-info'))).toBe(expected)
   },
 )
+
+test.each([
+  ['py2.py3-none-any', 'six.py,sha256=a', 'none'],
+  ['py2.py3-none-any', 'six/__init__.py,sha256=a', 'files'],
+  ['py3-none-any', 'six.py,sha256=a,1\nsix.json,sha256=b', 'files'],
+  ['cp312-cp312-macosx_14_0_arm64', 'six.py,sha256=b', 'system'],
+])('a wheel for %s with %j differs from a pure one in: %s', async (tag, files, expected) => {
+  write({
+    'a/WHEEL': 'Tag: py3-none-any\n',
+    'a/RECORD': 'six.py,sha256=a,1\n',
+    'b/WHEEL': `Tag: ${tag}\n`,
+    'b/RECORD': `${files},1\n`,
+  })
+  expect(compareDigests(await readDigest(join(root, 'a')), await readDigest(join(root, 'b')))).toBe(expected)
+})
+
+test.each([
+  ['a.py,sha256=big,900\n_version.py,sha256=other,9', false],
+  ['a.py,sha256=other,900\nb/__init__.py,sha256=empty,0', true],
+])('a build with %j is of another project: %s', async (files, expected) => {
+  write({
+    'a/RECORD': 'a.py,sha256=big,900\n_version.py,sha256=own,9\nb/__init__.py,sha256=empty,0\n',
+    'b/RECORD': `${files}\n`,
+  })
+  const samples = (await readDigest(join(root, 'a'))).split('.').slice(2)
+  expect(isUnrelated(samples, await readModuleHashes(join(root, 'b')))).toBe(expected)
+})
 
 test('packages that overwrite each other keep the order of their installation', async () => {
   for (const [name, time] of Object.entries({ a: 2, b: 1 })) {

@@ -65,7 +65,11 @@ export function addUvIndexes(
   env: Readonly<Record<string, string>>,
 ): Record<string, string> {
   const needed = uvIndexes.filter(({ kind }) => kind !== 'default' || !env['UV_INDEX_URL'])
-  const own = buildIndexVariables(needed, env)
-  const both = own['UV_INDEX'] && env['UV_INDEX'] && { UV_INDEX: `${env['UV_INDEX']} ${own['UV_INDEX']}` }
-  return { ...own, ...env, ...both }
+  if (!env['UV_INDEX']) return { ...buildIndexVariables(needed, env), ...env }
+  // uv asks these after those of `UV_INDEX`, and takes no names for them.
+  const { UV_INDEX, ...others } = buildIndexVariables(
+    needed.map(({ kind, url }) => ({ kind, url })),
+    env,
+  )
+  return { ...others, ...(UV_INDEX && { UV_EXTRA_INDEX_URL: UV_INDEX }), ...env }
 }

@@ -13,7 +13,7 @@ const packageSchema = z.object({
   version,
   /** Set if it came from no index. */
   url: url.optional(),
-  /** Hashes of its wheel's tags, its Python files and its other files, separated by dots. Absent for git, and before version 0.7. */
+  /** Hashes, separated by dots: of its wheel's tags, of its files, and of each of its largest modules. Absent for git, and before version 0.7. */
   digest: z.string().max(LIMITS.idBytesMax).optional(),
 })
 export type Package = z.output<typeof packageSchema>
@@ -62,10 +62,14 @@ export type LocalPackages = z.output<typeof localPackagesSchema>
 
 export const isValidPackage = (one: Package): boolean => packageSchema.safeParse(one).success
 
+/** Whether a package shares none of its largest modules with another. That also shows across systems and builds from sources. */
+export const isUnrelated = (samples: readonly string[], hashes: readonly string[]): boolean =>
+  samples.length > 0 && !hashes.some((hash) => samples.includes(hash))
+
 /** How two installations of one version differ. The wheels for two systems cannot be compared. */
-export function compareDigests(one: string, other: string): 'none' | 'system' | 'code' | 'data' {
+export function compareDigests(one: string, other: string): 'none' | 'system' | 'files' {
   const [parts, others] = [one.split('.'), other.split('.')]
-  return (['system', 'code', 'data'] as const).find((_, at) => parts[at] !== others[at]) ?? 'none'
+  return (['system', 'files'] as const).find((_, at) => parts[at] !== others[at]) ?? 'none'
 }
 
 /** PEP 503. */

@@ -12,7 +12,7 @@ import {
   listMissingExtras,
   readBuildTag,
 } from '../../core/gpu-builds.ts'
-import { compareDigests, formatRequirement, type Package } from '../../core/installed.ts'
+import { compareDigests, formatRequirement, isUnrelated, type Package } from '../../core/installed.ts'
 import {
   findFailedPackage,
   isDiskFull,
@@ -20,7 +20,7 @@ import {
   listPackagesIn,
   summarizeFailure,
 } from '../../core/installer-output.ts'
-import { findInfos, hasTrueHashes, readDigest } from '../home/installed-files.ts'
+import { findInfos, hasTrueHashes, readDigest, readModuleHashes } from '../home/installed-files.ts'
 import { buildFailure, type Installer, type Result } from './installer.ts'
 
 /** What an environment lacks, with the cause for each package. */
@@ -44,7 +44,7 @@ const TORCH_INDEX = /\/whl\/(nightly\/|test\/)?(cpu|cu\d+|rocm[\d.]+)\/?$/
 
 const REPLACED = 'the file at its URL is not the one that you have installed; install it again'
 const OTHER_CODE =
-  'the index has other code under its version than you have; install it again, or name your index in requirements.txt'
+  'the index has other files under its version than you have; install it again, or name your index in requirements.txt'
 const FIND_WHEEL = [
   '--no-deps',
   '--index-strategy=unsafe-first-match',
@@ -101,11 +101,13 @@ export class PipBuild {
       const info = infos.get(name)
       if (digest === undefined || info === undefined) continue
       const change = compareDigests(digest, await readDigest(info))
+      if (change === 'none') continue
       // A build from sources writes files of its own.
       const isOther =
         url === undefined
-          ? change === 'code' && (await this.pip([one], FIND_WHEEL, true)).isOk
-          : change !== 'none' && /^[^?#]*\.whl([?#]|$)/.test(url)
+          ? isUnrelated(digest.split('.').slice(2), await readModuleHashes(info)) ||
+            (change === 'files' && (await this.pip([one], FIND_WHEEL, true)).isOk)
+          : /^[^?#]*\.whl([?#]|$)/.test(url)
       if (!isOther || !(await hasTrueHashes(info))) continue
       const result = await installer.uv([
         'pip',

@@ -14,8 +14,9 @@ export const readIfExists = (path: string): Promise<string> =>
     throw cause
   })
 
-/** Every record of a task has three such hashes for each package. */
+/** Every record of a task has up to five such hashes for each package. */
 const HASH_CHARS = 6
+const SAMPLED_MODULES = 3
 
 const splitLines = (text: string): string[] => text.split(/\r?\n/).filter(Boolean)
 
@@ -52,17 +53,24 @@ const listComparedFiles = async (info: string): Promise<ReturnType<typeof parseR
 
 /** Tells two builds of a package apart. */
 export async function readDigest(info: string): Promise<string> {
-  const files = (await listComparedFiles(info)).map(({ path, hash }) => `${hash} ${path}`)
-  const { code = [], data = [] } = Object.groupBy(files, (file) =>
-    /\.(py|pth)$/.test(file) ? 'code' : 'data',
+  const files = await listComparedFiles(info)
+  // All pure wheels are for the same system.
+  const tags = (await readIfExists(join(info, 'WHEEL'))).match(/^Tag: *(?!\S*-none-any\b)\S+/gm) ?? []
+  const hashes = [tags, files.map(({ path, hash }) => `${hash} ${path}`)].map((lines) =>
+    createHash('sha256').update(lines.toSorted().join('\n')).digest('hex').slice(0, HASH_CHARS),
   )
-  const tags = (await readIfExists(join(info, 'WHEEL'))).match(/^Tag: *\S+/gm) ?? []
-  return [tags, code, data]
-    .map((lines) =>
-      createHash('sha256').update(lines.toSorted().join('\n')).digest('hex').slice(0, HASH_CHARS),
-    )
-    .join('.')
+  return [...hashes, ...hashModules(files).slice(0, SAMPLED_MODULES)].join('.')
 }
+
+export const readModuleHashes = async (info: string): Promise<string[]> =>
+  hashModules(await listComparedFiles(info))
+
+/** The largest come first. A build may write small modules, such as one with its version. */
+const hashModules = (files: ReturnType<typeof parseRecord>): string[] =>
+  files
+    .filter(({ path, hash, size }) => path.endsWith('.py') && hash !== '' && Number(size) > 0)
+    .sort((one, other) => Number(other.size) - Number(one.size) || (one.path < other.path ? -1 : 1))
+    .map(({ hash }) => hash.replace('sha256=', '').slice(0, HASH_CHARS))
 
 /** Whether a package lists the true hashes of its files. If its wheel has wrong ones, pip and uv keep those, and Poetry corrects them. */
 export async function hasTrueHashes(info: string): Promise<boolean> {

@@ -21,7 +21,7 @@ export async function hasRecordedFiles(folder: string, { python, packages }: Ins
     const info = infos.get(name)
     // The build names a package that it lacks.
     if (digest === undefined || info === undefined) continue
-    if (!['none', 'system'].includes(compareDigests(digest, await readDigest(info)))) return false
+    if (compareDigests(digest, await readDigest(info)) === 'files') return false
   }
   tryOrUndefined(() => writeFileSync(marker, ''))
   return true
