@@ -1,4 +1,4 @@
-/** What in the address of a package or index may be a credential (ADR 0139). */
+/** Finds the parts of a package's or index's address that may be credentials (ADR 0139). */
 
 /** Everybody can read the packages of these hosts, so their paths are no secret. */
 const PUBLIC_HOST =

@@ -18,7 +18,7 @@ test.each([
   ['https://pypi.org/simple', false],
   ['https://download.pytorch.org/whl/nightly/cu128', false],
   ['https://mirror.example/simple', false],
-  ['http://nas:3141/root/pypi/+simple/', false],
+  ['http://nas:3141/public/pypi/+simple/', false],
   ['https://flashinfer.ai/whl/cu124/torch2.6', false],
   [`git+https://github.com/Dao-AILab/flash-attention@${HASH.slice(20)}`, false],
   ['https://github.com/a/b/releases/download/v2/b-2%2Bcu12abiFALSE-py3-none-any.whl', false],

@@ -144,7 +144,7 @@ const locate = (search: IndexSearch, found: readonly Index[], bases: readonly st
 
 const isRemote = ({ url }: Pick<Index, 'url'>): boolean => /^https?:/i.test(url)
 
-/** A login stays only if it consists of variables that the task gets. What is left of a URL that a space has cut is dropped. */
+/** A login stays only if it consists of variables that the task gets. The rest of a URL that a space has cut is dropped. */
 function removeLogin(index: Index, given: readonly string[]): Index[] {
   const [login = ''] = VARIABLE_LOGIN.exec(index.url) ?? []
   const isKept = login !== '' && listUrlVariables(login).every((name) => given.includes(name))
