@@ -72,7 +72,15 @@ describe.skipIf(compiler === undefined)('3 real nodes', () => {
         ].map((command) => `${command} ${name(kind)}`),
       ),
       `diff 'grid${code}[1]' 'grid${code}[2]'`,
-      ...['tasks --all', 'tasks --mesh --wide', 'status --wide', 'queue', 'events', 'top --once'],
+      ...[
+        'tasks --all',
+        'tasks --mesh --wide',
+        'status --wide',
+        'status --since 1h',
+        'queue',
+        'events',
+        'top --once',
+      ],
     ]
     const raw: string[] = []
     for (const line of lines) {
@@ -168,7 +176,7 @@ describe.skipIf(compiler === undefined)('3 real nodes', () => {
         `populi wait -q $(populi retry --failed ${g} -- sh -c 'test "$CUDA_VISIBLE_DEVICES" && echo loss {a}{b}$MAX')`,
       )
       expect(await rank(user, g)).toEqual([1, 11, 12, 32, 413, 423])
-      expect(await user.out('populi status --since 1h')).not.toContain('retry --failed')
+      expect(await user.out('populi status --since 1h')).not.toMatch(new RegExp(`failed +${g}`))
     })
 
     it('a corrected task keeps its place, and the tasks after it get its results', async () => {

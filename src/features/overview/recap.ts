@@ -206,7 +206,9 @@ async function describeFailure(
   const often = earlierRuns === 0 ? '' : `; ${earlierRuns + 1} runs have failed`
   const canRetry = array !== undefined && endedUnixMs !== undefined && source === undefined
   // The name of another machine's sweep could mean one that was typed here.
-  const sweepName = task.sweep && originOfTask(task, self) === self ? task.name : undefined
+  const isOwnSweep = task.sweep && originOfTask(task, self) === self
+  // Nobody can type a name with escape codes, and a terminal would obey them.
+  const sweepName = isOwnSweep && !/\p{Cc}/u.test(task.name ?? '') ? task.name : undefined
   return {
     kind: 'failed',
     taskId,
