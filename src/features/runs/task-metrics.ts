@@ -18,6 +18,8 @@ interface CurveOptions {
   readonly valuesMin?: number
   /** A name in lower case that is looked for everywhere, also if it is no usual name of a metric. */
   readonly wanted?: string | undefined
+  /** Asks the worker for the artifacts that it has not sent yet. */
+  readonly fetches?: boolean
 }
 
 /** `notice` says why the curves are incomplete or missing. */
@@ -48,7 +50,7 @@ async function fromArtifacts(
   id: TaskId,
   options: CurveOptions,
 ): Promise<{ written: Curves; fallback: Curves }> {
-  const { artifacts } = await control.artifacts(id, { fetches: false })
+  const { artifacts } = await control.artifacts(id, { fetches: options.fetches === true })
   const tables = artifacts
     .filter(({ name }) => /\.(csv|jsonl)$/.test(name))
     .slice(0, LIMITS.pageCurveFilesMax)

@@ -139,6 +139,9 @@ async function listMembers(
   return { members, missing, unfinished }
 }
 
+/** The end of a task can arrive before its last artifacts. */
+const ARTIFACTS_IN_TRANSIT_MS = 60_000
+
 async function readAll(cli: Cli, tasks: readonly TaskView[], wanted: string) {
   const control = cli.clientOf({ ...CORE_CALLS, ...ARTIFACT_CALLS })
   const read = async (task: TaskView) => {
@@ -146,7 +149,9 @@ async function readAll(cli: Cli, tasks: readonly TaskView[], wanted: string) {
       curves: new Map<string, never>(),
       notice: toCodedError(thrown).message,
     })
-    return { task, ...(await readTaskCurves(control, task.taskId, { valuesMin: 1, wanted }).catch(failed)) }
+    const fetches = (task.endedUnixMs ?? 0) > cli.io.now() - ARTIFACTS_IN_TRANSIT_MS
+    const options = { valuesMin: 1, wanted, fetches }
+    return { task, ...(await readTaskCurves(control, task.taskId, options).catch(failed)) }
   }
   const all: Awaited<ReturnType<typeof read>>[] = []
   for (let at = 0; at < tasks.length; at += LIMITS.selectedTasksAtOnceMax)
