@@ -70,6 +70,8 @@ export const PROTOCOL_FEATURES = {
   dataset_states:
     'The node keeps one state of each data set for a task, and serves its copies to other workers.',
   mutable_timeouts: 'The node changes the time limit of a task that it runs.',
+  other_files:
+    'The node begins a task with the files that its last attempt has written beside its checkpoints.',
   preemption:
     'The node stops tasks with checkpoints for an urgent one, and as a keeper passes on `--preempt`.',
   relays: 'The node accepts connections through a relay, and as an admin that stays on it is one.',

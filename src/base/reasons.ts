@@ -370,7 +370,7 @@ export const REASONS = {
   ),
   preempted: reason('an urgent task has taken its GPU', 'it continues from its checkpoint at its turn'),
   awaits_own_worker: reason(
-    'the task was preempted, and waits for the machine that has its files outside --checkpoint',
+    'the task was preempted, and waits for its machine, because its files outside --checkpoint are too large to move',
     'to move it, type `populi cancel ID` and `populi retry ID`',
   ),
   preempting: reason('a task of lower priority is saving its work, and then leaves its GPU', NOTHING_TO_DO),

@@ -56,18 +56,24 @@ export function planPreemptions(pass: Pass, turns: readonly PlacementTurn[]): vo
   forceScan(pass)
 }
 
-/** A preempted task waits for the worker that has its logs, unless that is lost or unfit. */
+/** A preempted task goes to no worker that would lack its files, unless the one that has them is lost or unfit. */
 export function rejectWorkersWithoutFiles(
   view: QueueView,
   record: TaskRecord | undefined,
   task: PlacementTask,
 ): PlacementTask {
   const holder = record && findPreemptedFiles(record)
-  const worker = holder && view.members.find(({ peer }) => peer === holder)
+  const worker = holder && view.members.find(({ peer }) => peer === holder.peer)
   if (!worker || (!worker.self && worker.status !== 'alive' && worker.status !== 'suspect')) return task
   if (!mayRunOn(task, view.members, view.policy, (peer) => peer === worker.peer)) return task
-  const why = `${STAYS} ${worker.nodeId}, which has its files outside --checkpoint`
-  const others = view.members.flatMap(({ peer }) => (peer === worker.peer ? [] : [[peer, why] as const]))
+  const why = `${STAYS} ${worker.nodeId}, whose files outside --checkpoint are too large to move`
+  const others = view.members.flatMap(({ peer }): [PeerId, string][] => {
+    if (peer === worker.peer) return []
+    if (!holder.canMove) return [[peer, why]]
+    return view.lacksFeature(peer, 'other_files')
+      ? [[peer, 'its version would lose the files outside --checkpoint']]
+      : []
+  })
   return { ...task, rejected: new Map([...others, ...(task.rejected ?? [])]) }
 }
 

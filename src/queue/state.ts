@@ -36,7 +36,10 @@ export interface QueueView {
   /** The machines that an array avoids, each with its failures in a row. */
   readonly listFailingWorkers: (array: TaskId) => ReadonlyMap<PeerId, number>
   readonly findNodeRecord: (peer: PeerId) => NodeRecord | undefined
-  readonly lacksFeature: (peer: PeerId, feature: 'core_shares' | 'dataset_states' | 'preemption') => boolean
+  readonly lacksFeature: (
+    peer: PeerId,
+    feature: 'core_shares' | 'dataset_states' | 'other_files' | 'preemption',
+  ) => boolean
   readonly nameOf: (peer: PeerId) => string
 }
 

@@ -80,7 +80,7 @@ export {
 } from './offer-record.ts'
 export { OfferedTask } from './offered-task.ts'
 export type { OutputLog, OutputLogs, OutputPiece } from './output-log.ts'
-export { findPreemptedFiles, isPreemptible } from './preemption.ts'
+export { findPreemptedFiles, isPreemptible, movesOtherFiles } from './preemption.ts'
 export { decodeReadableRecords } from './record-codec.ts'
 export { cancelLatencyMs, computeRunDurationMs, type RunStateChange } from './run-states.ts'
 export {

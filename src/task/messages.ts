@@ -240,8 +240,8 @@ export const resultSummarySchema = z.object({
   isUncollected: z.literal(true).optional(),
   /** `folders`: the number of new empty folders. `stays`: paths that remain in the worker's copy, each with the reason. */
   folders: count.optional(),
-  /** Additive: a command with `--checkpoint` has results outside that folder. */
-  hasOthers: z.literal(true).optional(),
+  /** Additive: a command with `--checkpoint` has results outside that folder. `large` ones do not all move with it. */
+  others: z.enum(['small', 'large']).optional(),
   /** The results have a git bundle. `head`: it moves the branch that was checked out. */
   commits: z.enum(['refs', 'head']).optional(),
   stays: z

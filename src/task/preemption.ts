@@ -1,4 +1,4 @@
-import { isEndless, neverRestarts, type PeerId } from '../base/index.ts'
+import { isEndless, keepsCopy, neverRestarts, type PeerId } from '../base/index.ts'
 import { STOP_CAUSE_OUTCOMES } from './stop-causes.ts'
 import type { TaskRecord } from './task-record.ts'
 import { isGroupRankWork, isInteractiveOrNested, uploadedFolderOf } from './work.ts'
@@ -10,10 +10,17 @@ export function isPreemptible({ work, demand: { resources, noWait, neverPreempte
   return Boolean(resources?.gpus) && uploadedFolderOf(work)?.checkpoint !== undefined && canWait && canMove
 }
 
-/** The worker of a preempted task that has left other results than checkpoints. Only checkpoints would move to another worker. */
-export function findPreemptedFiles({ attempt, earlier }: TaskRecord): PeerId | undefined {
-  const { peer, outcome } = (attempt?.outcome?.files ? attempt : earlier?.at(-1)) ?? {}
-  return outcome?.isPreempted && outcome.files?.hasOthers ? peer : undefined
+/** Whether the files outside its checkpoints follow a task to another worker (ADR 0153). A shared copy has those of other members, and a server keeps its own. */
+export function movesOtherFiles({ work, demand }: TaskRecord): boolean {
+  const { checkpoint, shared } = uploadedFolderOf(work) ?? {}
+  return checkpoint !== undefined && shared === undefined && !keepsCopy(demand.resources)
+}
+
+/** The worker of a preempted task that has left other results than checkpoints. */
+export function findPreemptedFiles(record: TaskRecord): { peer: PeerId; canMove: boolean } | undefined {
+  const { peer, outcome } = (record.attempt?.outcome?.files ? record.attempt : record.earlier?.at(-1)) ?? {}
+  const others = outcome?.isPreempted ? outcome.files?.others : undefined
+  return peer && others && { peer, canMove: others === 'small' && movesOtherFiles(record) }
 }
 
 /** A task that is cancelled while it waits after a preemption has the same results as if it had been cancelled while it ran. */

@@ -129,7 +129,7 @@ export class World {
   }
 
   /** Every process of the machine dies, and its node starts again. The files stay as they are. */
-  crash(machine: string) {
+  crash(machine: string, downMs = DOWN_MS) {
     const node = this.mesh.get(machine)
     if (!node.up) return
     this.log(`${machine} crashes`)
@@ -138,7 +138,7 @@ export class World {
     for (const process of this.processes) if (process.machine === machine) process.removeAllListeners().kill()
     for (const command of this.commands)
       if (machine === 'desk' && command.state === 'running') command.state = 'interrupted'
-    this.time.after(DOWN_MS, () => void this.mesh.boot(machine, CONFIG))
+    this.time.after(downMs, () => void this.mesh.boot(machine, CONFIG))
   }
 
   /** As `populi down`, and a start some seconds later. */

@@ -239,6 +239,8 @@ export const FILES_LIMITS = {
   checkpointsMax: 256,
   /** Results up to this size are downloaded automatically. Larger ones wait on the worker until a user asks for them, because a laptop may lack the space. */
   resultDownloadBytesMax: 20 * 1024 * MiB,
+  /** A task's other files move with its checkpoints, up to this size more than those have. A best model thus always fits, and a large cache does not cross the network at each save. */
+  otherFilesBytesMax: 1024 * MiB,
   /** The standard error of a failed files process. Only the end is logged. */
   filesLastWordsCharsMax: 2000,
 } as const

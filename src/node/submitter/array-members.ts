@@ -187,7 +187,8 @@ export class TaskArrayDriver {
       const { record } = member.task
       const waitsAlone =
         isTaskOnHold(record) ||
-        (record.enteredOn ?? record.returnsTo ?? findPreemptedFiles(record)) !== undefined
+        (record.enteredOn ?? record.returnsTo) !== undefined ||
+        findPreemptedFiles(record)?.canMove === false
       if (isPastPlacement(record) || (waitsAlone && record.isHeld !== true)) continue
       if (this.awaited !== member) void this.fillAfter(member)
       return true

@@ -2,6 +2,7 @@
 
 import { afterEach, expect, test } from 'vitest'
 import { VirtualSteps } from '../../../simulations/world/virtual-steps.ts'
+import { LOG_FEATURES } from '../../../src/authority/index.ts'
 import { type Demand, PROTOCOL_FEATURES, type Resources } from '../../../src/base/index.ts'
 import { buildMeshGpuViews, executionIdOf } from '../../../src/node/index.ts'
 import { steerTask } from '../../../src/node/submitter/steering.ts'
@@ -17,10 +18,10 @@ let mesh: VirtualMesh
 let results: ResultSummary | undefined
 const savedUnixMs = new Map<string, number>()
 
-async function start(cards: Record<string, number>, roles = {}) {
+async function start(cards: Record<string, number>, roles = {}, versions = {}) {
   savedUnixMs.clear()
   results = undefined
-  mesh = await VirtualMesh.start(Object.keys(cards), {}, {}, {}, roles, (one) => {
+  mesh = await VirtualMesh.start(Object.keys(cards), {}, {}, versions, roles, (one) => {
     one.beforeStart = async ({ node, time }) =>
       node.hooks.add(
         new VirtualSteps(time).createHooks({
@@ -167,7 +168,12 @@ test.each<[string, Options]>([
 
 test.each([
   ['only checkpoints moves', {}, 'attic'],
-  ['a log beside its checkpoints waits for its machine, and says so', { hasOthers: true as const }, 'desk'],
+  ['a log beside its checkpoints moves', { others: 'small' as const }, 'attic'],
+  [
+    'large files beside its checkpoints waits for its machine, and says so',
+    { others: 'large' as const },
+    'desk',
+  ],
 ])('a preempted task with %s', async (_, more, node) => {
   await start({ desk: 1, attic: 1, notebook: 0 })
   const blocker = submit(10_000, { on: 'attic' })
@@ -181,11 +187,22 @@ test.each([
   expect(history.some(({ detail }) => detail?.includes('waits for desk'))).toBe(node === 'desk')
 })
 
-test('a preempted task with a log moves when its machine is lost', async () => {
+test('a preempted task with a log does not move to a worker of version 0.6', async () => {
+  const known = new Set([...LOG_FEATURES.known].filter((one) => one !== 'other_files'))
+  await start({ desk: 1, attic: 1, notebook: 0 }, {}, { attic: { ...LOG_FEATURES, known } })
+  await untilStarted(submit(10_000, { on: 'attic' }))
+  const [running] = await occupy({})
+  results = { files: 2, bytes: 2, deleted: 0, others: 'small' }
+  submit(30_000, { preempts: true, on: 'desk' })
+  await untilStarted(running, 2)
+  expect(running.task.record.attempt?.nodeId).toBe('desk')
+})
+
+test('a preempted task with large files moves when its machine is lost', async () => {
   await start({ notebook: 0, attic: 1, desk: 1 })
   await untilStarted(submit(10_000, { on: 'attic' }))
   const [running] = await occupy({})
-  results = { files: 2, bytes: 2, deleted: 0, hasOthers: true }
+  results = { files: 2, bytes: 2, deleted: 0, others: 'large' }
   await untilStarted(submit(HOUR, { preempts: true, on: 'desk' }))
   await mesh.time.run(10_000)
   mesh.kill('desk')
@@ -195,7 +212,7 @@ test('a preempted task with a log moves when its machine is lost', async () => {
 test('a preempted task that is cancelled while it waits has the files of its attempt as results', async () => {
   await start({ desk: 1, notebook: 0 })
   const [running] = await occupy({})
-  results = { files: 2, bytes: 2, deleted: 0, hasOthers: true }
+  results = { files: 2, bytes: 2, deleted: 0, others: 'large' }
   await untilStarted(submit(HOUR, { preempts: true }))
   await mesh.time.run(1000)
   running.cancel()
@@ -208,7 +225,7 @@ test('a preempted task that is cancelled while it waits has the files of its att
 
 test('a sweep goes on elsewhere while a preempted member waits for its machine', async () => {
   await start({ desk: 1, attic: 1, notebook: 0 })
-  results = { files: 2, bytes: 2, deleted: 0, hasOthers: true }
+  results = { files: 2, bytes: 2, deleted: 0, others: 'large' }
   submit(5000, { saves: true, members: 6 })
   await mesh.time.run(2000)
   await untilStarted(submit(HOUR, { preempts: true, on: 'desk' }))

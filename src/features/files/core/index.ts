@@ -143,6 +143,7 @@ export {
   toPortableFileName,
 } from './names.ts'
 export { nextOrder, retryOrder, submittedAtMs } from './order.ts'
+export { groupOf, splitOtherFiles } from './other-files.ts'
 export {
   findOutsideRefusal,
   type OutsideLimits,

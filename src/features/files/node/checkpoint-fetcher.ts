@@ -5,9 +5,11 @@
  * previous worker is polled once more, because it may have kept working while this machine slept.
  */
 
-import { toCodedError } from '../../../base/index.ts'
-import { type Attempt, type TaskRecord, uploadedFolderOf } from '../../../task/index.ts'
+import { type PeerId, toCodedError } from '../../../base/index.ts'
+import { type Attempt, movesOtherFiles, type TaskRecord, uploadedFolderOf } from '../../../task/index.ts'
+import { RUNNING_SAVE } from '../process/index.ts'
 import type { FilesContext } from './context.ts'
+import type { TreeRequest } from './messages.ts'
 import { NamedCheckpointFetcher } from './released/named-checkpoint-fetcher.ts'
 import { resultsIdOf } from './results-id.ts'
 import { releaseFiles, requestFileTree } from './tree-requests.ts'
@@ -16,6 +18,8 @@ const POLL_EVERY_MS = 5000
 
 type Asked = Pick<Attempt, 'peer' | 'number' | 'leaseId' | 'serial'>
 
+type SavesTree = Extract<TreeRequest, { kind: 'complete' }>
+
 export class CheckpointFetcher {
   private readonly init: FilesContext
   private readonly byName: NamedCheckpointFetcher
@@ -23,6 +27,9 @@ export class CheckpointFetcher {
   private readonly busy = new Map<string, Promise<void>>()
   /** By waiting task: the attempt whose last checkpoints were requested. */
   private readonly caughtUp = new WeakMap<object, number>()
+
+  /** By task: the save whose other files are stored. */
+  private readonly fetchedSaves = new Map<string, string>()
 
   constructor(init: FilesContext) {
     this.init = init
@@ -57,6 +64,7 @@ export class CheckpointFetcher {
       }
     }
     this.byName.forgetAllBut(running)
+    for (const task of this.fetchedSaves.keys()) if (!running.has(task)) this.fetchedSaves.delete(task)
   }
 
   private async fetch(record: TaskRecord, attempt: Asked): Promise<void> {
@@ -82,14 +90,43 @@ export class CheckpointFetcher {
     const request = { task, partOf, below, attempts: { first: number, last: number } }
     const newest = node.features.lacks(peer, 'live_results')
       ? await this.byName.fetch(task, peer, execution)
-      : await requestFileTree(this.init, peer, tree).then(({ from }) =>
-          client
-            .call('syncCheckpoints', { ...request, from, isFirst: !folder?.checkpoint })
-            .finally(() => releaseFiles(this.init, peer, tree)),
-        )
+      : await requestFileTree(this.init, peer, tree).then(async ({ from, save }) => {
+          // In this order, a log never ends before its checkpoint.
+          const hasOthers = save !== undefined && (await this.fetchOthers(record, peer, tree, save))
+          return client
+            .call('syncCheckpoints', { ...request, from, hasOthers, isFirst: !folder?.checkpoint })
+            .finally(() => releaseFiles(this.init, peer, tree))
+        })
     if (!newest) return
     const checkpoint = { path: `${below}/${newest}`, atUnixMs: clock.wall(), attempt: number }
     for (const one of node.submitter.unfinished())
       if (one.task.record.taskId === task) one.handle({ type: 'folder-updated', change: { checkpoint } })
+  }
+
+  /** Fetches the other files once for each save. A failure must not hold back the checkpoints. @returns whether they are stored. */
+  private async fetchOthers(
+    record: TaskRecord,
+    peer: PeerId,
+    saves: SavesTree,
+    save: string,
+  ): Promise<boolean> {
+    const { taskId: task } = record
+    const { client, transport, logger } = this.init
+    const [tree, key] = [{ ...saves, others: true } as const, `${saves.execution} ${save}`]
+    if (this.fetchedSaves.get(task) === key) return true
+    // A second copy on the same disk would be lost with the first.
+    if (!movesOtherFiles(record) || (peer === transport.self && save.startsWith(RUNNING_SAVE))) return false
+    try {
+      const { from } = await requestFileTree(this.init, peer, tree)
+      await client.call('syncOtherFiles', { task, from }).finally(() => releaseFiles(this.init, peer, tree))
+      this.fetchedSaves.set(task, key)
+      return true
+    } catch (thrown) {
+      logger.info(
+        { err: toCodedError(thrown), task },
+        'the files beside a checkpoint could not be fetched yet',
+      )
+      return false
+    }
   }
 }

@@ -185,6 +185,7 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
   const inputs = new TaskInputs({
     ...context,
     keeperFiles,
+    catchUp: checkpoints.catchUp,
     downloadShared: (submission) => downloadOf(submission).downloadShared(),
   })
   serveFiles({
@@ -194,7 +195,6 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
     inputs,
     keeperFiles,
     workerFiles,
-    catchUp: checkpoints.catchUp,
   })
   return {
     handlers: {

@@ -45,6 +45,9 @@ const checkpointsAnswer = z.object({
 /** The hello of a transfer, or the reply to it. Nodes before version 0.5 ignore both. */
 const opening = bytesSchema.refine(({ length }) => length <= LIMITS.inlineOpeningBytesMax).optional()
 
+/** Asks for the files outside `--checkpoint` instead. Only a node whose answer has `save` or `hasOthers` knows this. */
+const others = z.literal(true).optional()
+
 const treeRequest = z.discriminatedUnion('kind', [
   /** The input folder of a task that the serving node submitted. `ended` lists finished executions whose end reports may still be in transit. */
   z.object({
@@ -61,11 +64,11 @@ const treeRequest = z.discriminatedUnion('kind', [
   /** The files that a running execution has created or changed so far. */
   z.object({ kind: z.literal('made'), execution: id }),
   /** The complete checkpoints of an execution. */
-  z.object({ kind: z.literal('complete'), execution: id, below: inside }),
+  z.object({ kind: z.literal('complete'), execution: id, below: inside, others }),
   /** Version 0.2: one checkpoint of a running execution on the serving node. */
   z.object({ kind: z.literal('checkpoint'), execution: id, name }),
   /** The checkpoints that the serving node stores for a task that it submitted. */
-  z.object({ kind: z.literal('checkpoints'), task: id }),
+  z.object({ kind: z.literal('checkpoints'), task: id, others }),
   /** The results that a keeper has collected in its copy of the requester's folder. On release, `hash` confirms what was downloaded. */
   z.object({ kind: z.literal('gathered'), workspace: id, hash: id.optional() }),
   /** A file or folder on the serving node. `copy` is the id of the `populi cp` operation. */
@@ -82,6 +85,10 @@ const serveAnswer = z.object({
   /** Only for a task's input folder: `warnings` go to the task's output, and `resumes` is the earlier execution whose files are restored. */
   warnings: z.array(z.string()).max(LIMITS.folderWarningsMax).optional(),
   resumes: id.optional(),
+  /** In place of `resumes`: the attempt begins with the other files that are stored with the task's checkpoints. */
+  hasOthers: z.literal(true).optional(),
+  /** Only for complete checkpoints: an id that changes when the other files have to be fetched again. */
+  save: id.optional(),
   opening,
 })
 export type ServeAnswer = z.output<typeof serveAnswer>

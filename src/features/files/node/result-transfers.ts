@@ -123,8 +123,10 @@ export class ResultTransfers {
     const attempt = record.attempt?.started ? record.attempt : (record.earlier?.at(-1) ?? record.attempt)
     if (below === undefined || attempt === undefined) return undefined
     await catchUp(record)
+    // A retry needs the log as well. Results that the worker has reported bring it themselves.
+    const withOthers = record.outcome?.files === undefined
     const home = await client
-      .call('placeCheckpoints', { ...originOf(record, attempt), below })
+      .call('placeCheckpoints', { ...originOf(record, attempt), below, withOthers })
       .catch(unlessForgotten)
     if (home !== undefined) forgetTaskFiles(this.init, { task: record.taskId, only: 'checkpoints' })
     return home && { ...home, state: 'home' }

@@ -27,12 +27,10 @@ interface ServedFilesInit extends FilesContext {
   readonly inputs: TaskInputs
   readonly keeperFiles: KeeperFiles
   readonly workerFiles: WorkerFiles
-  /** Fetches the latest checkpoints of the previous attempt. */
-  readonly catchUp: (record: TaskRecord) => Promise<void>
 }
 
 export function serveFiles(init: ServedFilesInit): void {
-  const { rpc, transport, node, client, paths, workerFiles, lastCheckpoints, catchUp } = init
+  const { rpc, transport, node, client, paths, workerFiles, lastCheckpoints } = init
   const findRecord = (task: string): TaskRecord => node.submitter.find(taskId(task)).task.record
   const keeperOf = (task: string): PeerId | undefined => init.keeperFiles.offered().get(task as TaskId)
   /** The id of each tree being served, keyed by requester and request. */
@@ -83,8 +81,7 @@ export function serveFiles(init: ServedFilesInit): void {
     refuseRole(from, tree.kind === 'path' && paths.isGiven(from, tree) ? 'given path' : tree.kind)
     if (tree.kind === 'path') return paths.serve(from, tree)
     refuse(from, tree)
-    if (tree.kind === 'complete') lastCheckpoints.onAsked(tree.execution)
-    if (tree.kind === 'checkpoints') await catchUp(findRecord(tree.task))
+    if (tree.kind === 'complete' && !tree.others) lastCheckpoints.onAsked(tree.execution)
     const isForAttempt = tree.kind === 'sent' && keeperOf(tree.task) !== from
     const answer = isForAttempt
       ? await init.inputs.serve(taskId(tree.task), from, tree.ended)
@@ -115,7 +112,7 @@ export function serveFiles(init: ServedFilesInit): void {
         hash: tree.hash,
       })
     if (id !== undefined) await client.stopServing(id)
-    if (tree.kind === 'complete') lastCheckpoints.onReleased(tree.execution)
+    if (tree.kind === 'complete' && !tree.others) lastCheckpoints.onReleased(tree.execution)
     // Only results are deleted on release. The record of an uploaded folder is still needed to download the task's results.
     if (tree.kind === 'held') await workerFiles.deleteResults(tree.execution, tree.isHome === true)
     return {}

@@ -5,6 +5,7 @@ import {
   keepsCopy,
   LIMITS,
   listTasksOfRanges,
+  type Notice,
   notice,
   type PeerId,
   type TaskId,
@@ -14,6 +15,7 @@ import {
   commandOf,
   isDownloadExpected,
   listSharedAttempts,
+  movesOtherFiles,
   readGroupRankInfo,
   type TaskRecord,
   uploadedFolderOf,
@@ -32,6 +34,8 @@ type Filter = (other: TaskRecord) => boolean
 
 interface TaskInputsInit extends FilesContext {
   readonly keeperFiles: Pick<KeeperFiles, 'requireResults' | 'catchUp'>
+  /** Fetches the latest checkpoints of the previous attempt. */
+  readonly catchUp: (record: TaskRecord) => Promise<void>
   readonly downloadShared: (submission: Submission) => Promise<unknown>
 }
 
@@ -47,7 +51,7 @@ export class TaskInputs {
     const { client, node, keeperFiles } = this.init
     const { submitter, features } = node
     const { record } = submitter.find(task).task
-    const { partOf, work, folder, attempt, earlier, starts } = record
+    const { partOf, work, folder, attempt } = record
     // A member that was offered in advance overlaps the others of its array, and does not wait for their results.
     const isAhead =
       partOf !== undefined && record.isFiller === true && submitter.overbookingOf(partOf) !== undefined
@@ -69,7 +73,7 @@ export class TaskInputs {
       round,
       reader: worker,
     })
-    const { checkpoint, shared } = uploadedFolderOf(work) ?? {}
+    const { shared } = uploadedFolderOf(work) ?? {}
     const files =
       lacking[0] &&
       `the results of the earlier ${lacking.length === 1 ? 'task' : 'tasks'} ${formatFirstFew(lacking)}`
@@ -89,32 +93,58 @@ export class TaskInputs {
         ? notice('environment.old_node', { node: attempt?.nodeId })
         : []),
     )
-    const last = earlier?.at(-1)
-    const continues =
-      checkpoint !== undefined || (wasTaskEntered(record) && !keepsCopy(record.demand.resources))
-    const resumes = continues && shared === undefined && last?.peer === worker && last.home === undefined
-    const beginning = resumes
-      ? 'with the files that its last attempt left there'
-      : checkpoint
-        ? 'with its checkpoints, and without the other files of its last attempt'
-        : 'without the files of its last attempt'
-    const fetching =
-      resumes || !last?.outcome?.files?.files || last.home !== undefined
-        ? ''
-        : `; \`populi files ${task} --get --attempt ${last.number}\` fetches those`
-    const detail =
-      starts > 0 &&
-      !(resumes && last.outcome?.isPreempted) &&
-      shared === undefined &&
-      !keepsCopy(record.demand.resources)
-        ? ` on ${attempt?.nodeId}, ${beginning}${fetching}`
-        : undefined
-    const restart = notice('files.restarted', { task: record.name ?? `task ${task}`, detail })
+    const { restart, ...resumed } = await this.planRestart(record, worker)
     for (const id of [task, partOf ?? []].flat())
       submitter.get(id)?.addFolderNotices([...notices, ...restart])
     // The worker reads from the transfer which files are newer than the snapshot.
     const warnings = notices.flatMap(({ code, text }) => (code === 'files.not_in_snapshot' ? [] : text))
-    return { ...served, warnings, ...(resumes && { resumes: resultsIdOf(record, last) }) }
+    return { ...served, warnings, ...resumed }
+  }
+
+  /** Says which files of earlier attempts an attempt begins with. */
+  private async planRestart(
+    record: TaskRecord,
+    worker: PeerId,
+  ): Promise<Pick<ServeAnswer, 'resumes' | 'hasOthers'> & { restart: Notice[] }> {
+    const { client, node, catchUp } = this.init
+    const { taskId: task, work, attempt, earlier, starts, demand } = record
+    const { checkpoint, shared } = uploadedFolderOf(work) ?? {}
+    if (checkpoint !== undefined) await catchUp(record)
+    const [last, isServer] = [earlier?.at(-1), keepsCopy(demand.resources)]
+    const continues = checkpoint !== undefined || (wasTaskEntered(record) && !isServer)
+    const isHere = continues && shared === undefined && last?.peer === worker && last.home === undefined
+    const stored =
+      !isHere && movesOtherFiles(record) ? await client.call('describeOtherFiles', { task }) : null
+    const isTaken = stored !== null && !node.features.lacks(worker, 'other_files')
+    const isWhole =
+      isHere || (stored?.isCurrent === true && stored.withheld.length === 0 && (isTaken || !stored.hasAny))
+    const fetching =
+      last && last.home === undefined && last.outcome?.files?.files !== 0
+        ? `\`populi files ${task} --get --attempt ${last.number}\` fetches them from ${last.nodeId}`
+        : undefined
+    const beginning = isHere
+      ? 'with the files that its last attempt left there'
+      : stored
+        ? `with its checkpoints${isWhole ? ' and its other files' : ''}`
+        : `without the files of its last attempt${fetching && last?.outcome?.files ? `; ${fetching}` : ''}`
+    const isTold = starts > 0 && shared === undefined && !isServer && !(isWhole && last?.outcome?.isPreempted)
+    const lacking =
+      isTaken && stored.isCurrent
+        ? `these files of the last one: ${formatFirstFew(stored.withheld)}`
+        : 'whatever the last one wrote outside --checkpoint'
+    const restart = [
+      ...notice('files.restarted', {
+        task: record.name ?? `task ${task}`,
+        detail: isTold ? ` on ${attempt?.nodeId}, ${beginning}` : undefined,
+      }),
+      ...notice('files.results_missing', {
+        reader: `the attempt on ${attempt?.nodeId}`,
+        files: stored && !isWhole ? lacking : undefined,
+        advice: fetching ?? `\`populi task ${task}\` lists its attempts`,
+      }),
+    ]
+    if (isHere) return { restart, resumes: resultsIdOf(record, last) }
+    return { restart, ...(isTaken && stored.hasAny && { hasOthers: true }) }
   }
 
   private async untilReported(execution: string, isAwaited: Filter): Promise<void> {

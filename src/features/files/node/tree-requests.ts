@@ -41,12 +41,12 @@ export async function requestFileTree(
   const hello = fits && greeting && greeting.length <= LIMITS.inlineOpeningBytesMax ? greeting : undefined
   const count = (step: number): void => void (hello && openings.set(rpc, (openings.get(rpc) ?? 0) + step))
   count(1)
-  const { name, isFolder, warnings, resumes, opening, ...served } = await rpc
+  const { name, isFolder, warnings, resumes, hasOthers, save, opening, ...served } = await rpc
     .request(peer, SERVE_FILE_TREE, { ...tree, ...(hello && { hello }) }, SERVE_TIMEOUT_MS)
     .finally(() => count(-1))
   const from = await resolveTransferSource(context, peer, served)
   const reply = hello && opening && { opening: Buffer.from(opening).toString('base64') }
-  return { from: { ...from, ...reply }, name, isFolder, warnings, resumes }
+  return { from: { ...from, ...reply }, name, isFolder, warnings, resumes, hasOthers, save }
 }
 
 /** Adds the peer's host address and a fallback tunnel port to `served`, ready for a download. @throws CodedError `net.peer_unreachable` */

@@ -462,10 +462,13 @@ export class WorkerFiles {
       const greeting = checkpoint === undefined && (await client.call('takeCopy', copyRequest))
       const hello = greeting ? Buffer.from(greeting, 'base64') : undefined
       const answer = await untilAborted(requestFileTree(this.init, record.submitter, tree, hello), signal)
-      const { from, warnings = [], resumes: execution } = answer
-      const resumes = execution ? { execution, checkpoint } : undefined
-      if (resumes && !keepsCopy(record.resources))
-        await this.requireCollected(resumes.execution).catch(unlessForgotten)
+      const { from, warnings = [], resumes: execution, hasOthers } = answer
+      const stored = { kind: 'checkpoints', task, others: true } as const
+      const others =
+        hasOthers && (await untilAborted(requestFileTree(this.init, record.submitter, stored), signal)).from
+      const resumes = execution ? { execution, checkpoint } : others && { others, checkpoint }
+      if (execution && !keepsCopy(record.resources))
+        await this.requireCollected(execution).catch(unlessForgotten)
       const isMember = isArrayMember(record)
       // After a power cut, any other task begins again with a copy that is compared with its snapshot.
       const syncsLater = (checkpoint ?? shared) === undefined && !keepsCopy(record.resources)
@@ -480,15 +483,17 @@ export class WorkerFiles {
       }
       const copy = await client.call('fill', request, { report, signal })
       releaseFiles(this.init, record.submitter, tree)
+      if (others) releaseFiles(this.init, record.submitter, stored)
       if (checkpoint !== undefined)
         await this.restore(record, checkpoint, report, signal).catch(unlessForgotten)
-      const recent = resumes?.checkpoint
-        ? await client.call('restoreRecentCheckpoints', {
-            execution: results,
-            below: resumes.checkpoint,
-            previous: resumes.execution,
-          })
-        : []
+      const recent =
+        execution && checkpoint
+          ? await client.call('restoreRecentCheckpoints', {
+              execution: results,
+              below: checkpoint,
+              previous: execution,
+            })
+          : []
       if (checkpoint !== undefined)
         await client.call('startCopy', { execution: results, checkpoints: { below: checkpoint, isMember } })
       return { ...copy, notices: [...warnings, ...(copy.notices ?? []), ...recent] }

@@ -16,6 +16,7 @@ export type { ResultDownloadRequest } from './placing/download-request.ts'
 export {
   type Progress,
   progressSchema,
+  RUNNING_SAVE,
   type ServedTreeAccess,
   servedTreeAccessSchema,
   type TransferSource,

@@ -15,6 +15,9 @@ export const servedTreeAccessSchema = z.strictObject({
 })
 export type ServedTreeAccess = z.infer<typeof servedTreeAccessSchema>
 
+/** Begins the id of a save whose command still runs. */
+export const RUNNING_SAVE = 'running'
+
 /** Where to download a served tree. The `hosts` are tried in parallel, and the first to answer is used. */
 export interface TransferSource extends Readonly<ServedTreeAccess> {
   readonly hosts: readonly string[]

@@ -103,6 +103,9 @@ export interface StoredFileTree extends Notices {
   readonly deleted: readonly string[]
 }
 
+/** The files that a command has made, changed or deleted. */
+export type ChangedFiles = Pick<StoredFileTree, 'folder' | 'entries' | 'deleted' | 'about'>
+
 /** Stores tree manifests on disk, in one folder per task or execution id. */
 export class TreeManifestStore {
   protected readonly root: string

@@ -1,5 +1,5 @@
 /** Tells from its two ends whether a file in a common format of checkpoints was written to its end. */
-import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs'
+import { closeSync, constants, fstatSync, openSync, readSync, type Stats } from 'node:fs'
 import { MiB, tryOrUndefined } from '../../../../base/index.ts'
 import type { CheckpointForm } from '../../core/index.ts'
 
@@ -24,8 +24,8 @@ const INLINE_BYTES_MAX = 4096
 
 type Read = (position: number, length: number) => Buffer
 
-/** @returns `undefined` for another format, and for a file that cannot be read. */
-export function readCheckpointForm(location: string): CheckpointForm {
+/** The file's command may still run, and replace it with a link or a pipe. @returns `undefined` if it cannot be read. */
+function inspect<Found>(location: string, judge: (read: Read, stats: Stats) => Found): Found | undefined {
   return tryOrUndefined(() => {
     const file = openSync(location, constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOFOLLOW)
     const read: Read = (position, length) => {
@@ -33,17 +33,25 @@ export function readCheckpointForm(location: string): CheckpointForm {
       return bytes.subarray(0, readSync(file, bytes, 0, length, Math.max(0, position)))
     }
     try {
-      const { size, blocks } = fstatSync(file)
-      const form = judgeContent(location, size, read)
-      // A memory map has its length before its data, and holes where nothing was written.
-      return form === 'whole' && location.endsWith('.npy') && size > blocks * BLOCK_BYTES + INLINE_BYTES_MAX
-        ? undefined
-        : form
+      return judge(read, fstatSync(file))
     } finally {
       closeSync(file)
     }
   })
 }
+
+export const readHead = (location: string, bytes: number): string | undefined =>
+  inspect(location, (read) => read(0, bytes).toString('latin1'))
+
+/** @returns `undefined` for another format, and for a file that cannot be read. */
+export const readCheckpointForm = (location: string): CheckpointForm =>
+  inspect(location, (read, { size, blocks }) => {
+    const form = judgeContent(location, size, read)
+    // A memory map has its length before its data, and holes where nothing was written.
+    return form === 'whole' && location.endsWith('.npy') && size > blocks * BLOCK_BYTES + INLINE_BYTES_MAX
+      ? undefined
+      : form
+  })
 
 function judgeContent(path: string, size: number, read: Read): CheckpointForm {
   const head = read(0, HEAD_BYTES).toString('latin1')

@@ -16,6 +16,7 @@ import {
   REPLACED_DATA_FOLDER,
   STATE_FOLDER_NAME,
   setupFileOf,
+  splitOtherFiles,
 } from '../../core/index.ts'
 import { isBlank } from '../damage.ts'
 import { findDatasetChanges } from '../datasets/installed-datasets.ts'
@@ -51,8 +52,8 @@ type CollectedResults = TreeSize &
     readonly deleted: readonly string[]
     /** The number of new empty folders. */
     readonly folders?: number | undefined
-    /** The command has checkpoints, and results outside their folder. */
-    readonly hasOthers?: true
+    /** The command has checkpoints, and results outside their folder. `large` ones do not all move with them. */
+    readonly others?: 'small' | 'large'
   }
 
 type Results = Omit<StoredFileTree, 'manifest'>
@@ -238,8 +239,7 @@ function summarize(
   { entries, deleted, stays = [], about, commits, checkpoints }: Results,
   below?: string,
 ): CollectedResults {
-  const hasOthers =
-    below !== undefined && entries.some(({ kind, path }) => kind !== 'folder' && !isAtOrBelow(path, below))
+  const { moving = [], tooLarge = [] } = below === undefined ? {} : splitOtherFiles(entries, below)
   const hasOnlyTopMode = about?.topMode !== undefined && entries.length + deleted.length === 0
   const folders = hasOnlyTopMode ? 1 : countEmptyFolders(entries)
   return {
@@ -249,7 +249,7 @@ function summarize(
     ...(folders > 0 && { folders }),
     ...(commits && { commits }),
     ...(stays.length > 0 && { stays }),
-    ...(hasOthers && { hasOthers }),
+    ...(moving.length + tooLarge.length > 0 && { others: tooLarge.length > 0 ? 'large' : 'small' }),
   }
 }
 

@@ -132,8 +132,8 @@ export class CopyBaselines {
     }
   }
 
-  listChanges(copy: FolderCopy): { entries: Entry[]; deleted: string[] } {
-    const { entries, gone } = findCopyChanges(copy.folder, this.read(copy).before, {})
+  listChanges(copy: FolderCopy, before = this.read(copy).before): { entries: Entry[]; deleted: string[] } {
+    const { entries, gone } = findCopyChanges(copy.folder, before, {})
     for (const { path } of entries) gone.delete(path)
     return { entries: this.withKnownModes(copy, entries), deleted: [...gone] }
   }

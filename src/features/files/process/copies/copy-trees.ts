@@ -21,6 +21,7 @@ import type { CheckpointsSoFar } from './checkpoint-watcher.ts'
 import type { CopyBaselines } from './copy-baselines.ts'
 import type { FolderCopies, FolderCopy } from './folder-copies.ts'
 import { findDamagedResults, type HeldResults, setIncompleteAside } from './held-results.ts'
+import { buildOtherFilesTree } from './other-files-tree.ts'
 import { readServerState, recordDownloadedVersions } from './server-copy.ts'
 
 /** The files and links that a running execution has created or changed at or below some paths. */
@@ -163,6 +164,22 @@ export class CopyTrees {
     const { entries, verdict, ...changes } = this.baselines.pollCheckpoints(copy, below, true)
     const known = this.baselines.withKnownModes(copy, [...entries])
     return buildCheckpointTree({ ...changes, entries: known }, below, verdict)
+  }
+
+  /** Returns the files that an execution has written outside `below`. @throws CodedError `files.forgotten`, `files.uncollected` */
+  otherFilesTree(execution: string, below: string): ServedTree {
+    if (this.copies.of(execution) === undefined) {
+      const held = this.held.get(execution)
+      if (held.about === undefined) throw new CodedError('files.forgotten', { id: execution })
+      return buildOtherFilesTree(held, below, findDamagedResults(held))
+    }
+    const copy = this.getIntact(execution)
+    const { before, about } = this.baselines.read(copy, this.baselines.indexOf(copy).focus())
+    const baseline = { ...before, addedToDatasets: listAddedSoFar(copy) }
+    return buildOtherFilesTree(
+      { ...this.baselines.listChanges(copy, baseline), folder: copy.folder, about },
+      below,
+    )
   }
 
   /** Resolves a path of an execution to its location in the folder copy or the stored results. @throws CodedError `files.forgotten` */

@@ -82,6 +82,7 @@ export class FolderCopy {
       | 'part'
       | 'server-files'
       | 'checkpoints'
+      | 'others'
       | 'datasets'
       | 'left'
       | `refs-${string}`,

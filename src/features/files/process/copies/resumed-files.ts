@@ -1,4 +1,4 @@
-/** Puts the files of an interrupted attempt back for the next attempt on the same machine. */
+/** Puts the files of an interrupted attempt back for the next attempt. */
 
 import { chmodSync, lstatSync, mkdirSync } from 'node:fs'
 import { isAtOrBelow, notice } from '../../../../base/index.ts'
@@ -12,16 +12,30 @@ import {
 } from '../../core/index.ts'
 import { copyAsIs } from '../copy-with-holes.ts'
 import { removeTree, statIfExists, staysInsideFolder } from '../disk.ts'
+import type { TransferSource } from '../protocol.ts'
 import { judgeCheckpointsByAge } from '../released/checkpoints.ts'
-import type { StoredFileTree } from '../tree-manifests.ts'
+import { copyTree } from '../transfer/copy.ts'
+import type { FilesOperationContext } from '../transfer/transfer.ts'
+import type { ChangedFiles, StoredFileTree } from '../tree-manifests.ts'
+import type { FolderCopy } from './folder-copies.ts'
 import { findDamagedResults } from './held-results.ts'
 
-type Left = Pick<StoredFileTree, 'folder' | 'entries' | 'deleted'>
+/** Downloads the files of an attempt on another machine into a folder beside the copy. */
+export async function downloadOtherFiles(
+  copy: FolderCopy,
+  from: TransferSource,
+  running: FilesOperationContext,
+): Promise<ChangedFiles> {
+  const to = copy.stateFile('others')
+  removeTree(to)
+  const { told } = await copyTree({ from, to, makesParents: true }, running)
+  return { folder: to, entries: told.placed.entries, deleted: told.deleted, about: told.about }
+}
 
 /** Restores the files of an interrupted attempt, except its checkpoints, which follow those of the submitter. */
 export const restoreOtherFiles = (
   folder: string,
-  left: Left,
+  left: ChangedFiles,
   checkpoint: string | undefined,
 ): Promise<void> =>
   restoreFiles(
@@ -64,7 +78,11 @@ export async function restoreRecentCheckpoints(
   ].map(({ text }) => text)
 }
 
-async function restoreFiles(folder: string, left: Left, isTaken: (path: string) => boolean): Promise<void> {
+async function restoreFiles(
+  folder: string,
+  left: ChangedFiles,
+  isTaken: (path: string) => boolean,
+): Promise<void> {
   for (const path of left.deleted)
     if (isTaken(path) && staysInsideFolder(folder, parentOf(path))) removeTree(`${folder}/${path}`)
   for (const entry of filterEntries(left.entries, ({ path }) => isTaken(path))) {

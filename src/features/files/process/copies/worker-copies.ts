@@ -2,7 +2,7 @@
 
 import { existsSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { isAtOrBelow, MiB, notice } from '../../../../base/index.ts'
+import { isAtOrBelow, MiB, notice, tryOrUndefined } from '../../../../base/index.ts'
 import {
   type Entry,
   haveSameStamps,
@@ -36,7 +36,7 @@ import { findDamagedResults, type HeldResults } from './held-results.ts'
 import type { RecentResults } from './recent-results.ts'
 import { listRememberedPaths } from './remembered-paths.ts'
 import { restoreResultsToCopy } from './restored-results.ts'
-import { restoreOtherFiles, restoreRecentCheckpoints } from './resumed-files.ts'
+import { downloadOtherFiles, restoreOtherFiles, restoreRecentCheckpoints } from './resumed-files.ts'
 import { recordUploadedBlobs, updateServerCopy } from './server-copy.ts'
 
 export interface FillRequest extends WantedCopy {
@@ -48,8 +48,14 @@ export interface FillRequest extends WantedCopy {
   readonly syncsLater?: boolean | undefined
   /** The copy is complete only after `restoreCheckpoints`, and `startCopy` follows that. */
   readonly startsLater?: boolean | undefined
-  /** The earlier execution from whose files this attempt resumes. */
-  readonly resumes?: { readonly execution: string; readonly checkpoint?: string | undefined } | undefined
+  /** The files from which this attempt resumes: those of an earlier `execution` here, or the `others` that its submitter has stored. */
+  readonly resumes?:
+    | {
+        readonly execution?: string
+        readonly others?: TransferSource
+        readonly checkpoint?: string | undefined
+      }
+    | undefined
 }
 
 type OfExecution = { readonly execution: string }
@@ -95,7 +101,8 @@ export class WorkerCopies {
       const isUpdate = copy.state.server !== undefined
       if (isUpdate) this.baselines.discardLatestSetup(copy)
       const record = this.baselines.indexOf(copy)
-      const left = resumes && this.held.find(resumes.execution)
+      const held = resumes?.execution === undefined ? undefined : this.held.find(resumes.execution)
+      const left = resumes?.others ? await downloadOtherFiles(copy, resumes.others, running) : held
       const greeted = this.greetings.get(execution)
       // The reply to an earlier hello does not know the revision from which the last attempt began.
       const isAnswered =
@@ -120,7 +127,10 @@ export class WorkerCopies {
       const isResumed = resumes && left && left.about?.basis === record.hash
       if (isResumed) {
         const isUploaded = (path: string): boolean => record.find(path) !== undefined
-        await restoreOtherFiles(copy.folder, withoutDamaged(left, isUploaded), resumes.checkpoint)
+        const files = held
+          ? withoutDamaged(held, isUploaded)
+          : { ...left, deleted: left.deleted.filter(isUploaded) }
+        await restoreOtherFiles(copy.folder, files, resumes.checkpoint)
         keepResumedFiles(copy, pathsOf(left.entries.filter(({ kind }) => kind !== 'folder')))
       }
       this.baselines.forgetSyncs(copy)
@@ -139,6 +149,7 @@ export class WorkerCopies {
       throw thrown
     } finally {
       this.local.end(copy)
+      if (resumes?.others) tryOrUndefined(() => removeTree(copy.stateFile('others')))
     }
   }
 

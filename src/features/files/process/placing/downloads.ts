@@ -257,13 +257,17 @@ export class Downloads {
     return result ? { id: result.id, task: result.task } : null
   }
 
-  /** Copies a task's stored checkpoints into the subfolder `below` of the user's folder. */
-  async placeCheckpoints(request: ResultOrigin & { readonly below: string }): Promise<Receipt> {
+  /** Copies a task's stored checkpoints into the subfolder `below` of the user's folder, and `withOthers` the files that belong to them. */
+  async placeCheckpoints(
+    request: ResultOrigin & { readonly below: string; readonly withOthers?: boolean },
+  ): Promise<Receipt> {
     const { task, folder, below } = request
     const withheld = walk(this.checkpoints.completeOf(task)).map(({ path }) => `${below}/${path}`)
     const staging = this.openStaging(folder, `${task}-checkpoints`)
     const told = { placed: NOTHING, about: { withheld } }
-    const came = { entries: await this.checkpoints.addToResults(request, staging, told), deleted: [] }
+    const others = request.withOthers ? this.checkpoints.othersOf(task).find() : undefined
+    const entries = await this.checkpoints.addToResults(request, staging, told, others)
+    const came = { entries, deleted: [], about: others?.about }
     return this.accept(request, this.describe(request, 'checkpoints', randomUUID(), came), staging, came)
   }
 

@@ -2,7 +2,7 @@
 
 import { existsSync, lstatSync, readdirSync, rmdirSync, rmSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
-import { CodedError } from '../../../../base/index.ts'
+import { CodedError, LIMITS } from '../../../../base/index.ts'
 import { makeFolderSync, replaceFileSync, syncPathSync } from '../../../../os/index.ts'
 import {
   ancestorFoldersOf,
@@ -43,6 +43,7 @@ import type { DownloadStagingArea } from '../transfer/staging.ts'
 import type { FilesOperationContext, SourceTreeInfo } from '../transfer/transfer.ts'
 import { fileEntry, walk } from '../walk.ts'
 import { linkOrCopy } from './content-store.ts'
+import { OtherFiles } from './other-files.ts'
 import type { TaskFolders } from './task-folder.ts'
 
 interface Made {
@@ -103,7 +104,14 @@ function linkIfFree(from: string, to: string): void {
 
 type Origin = Pick<ResultOrigin, 'task' | 'partOf' | 'attempts'> & { readonly below: string }
 /** With `isFirst`, all files count as changed, because the answer to an earlier call may have been lost. */
-type SyncRequest = Origin & { readonly from: TransferSource; readonly isFirst?: boolean }
+type SyncRequest = Origin & {
+  readonly from: TransferSource
+  readonly isFirst?: boolean
+  /** The stored other files were listed after these checkpoints. */
+  readonly hasOthers?: boolean
+}
+
+type StoredOthers = { readonly hasAny: boolean; readonly isCurrent: boolean; readonly withheld: string[] }
 
 export class Checkpoints {
   private readonly root: string
@@ -123,7 +131,11 @@ export class Checkpoints {
     const [folder, to] = [this.folderOf(task), this.folderOf(task, 'complete')]
     makeFolderSync(to)
     setDamagedCheckpointsAside(folder)
-    const beforePut = ({ path }: Entry, isSame: boolean) => isSame || this.keep(origin, path)
+    const beforePut = ({ path }: Entry, isSame: boolean): void => {
+      if (isSame) return
+      if (!origin.hasOthers) this.othersOf(task).markOutdated()
+      this.keep(origin, path)
+    }
     const { changed, told } = await copyTree({ from, to, records: folder, merge: { beforePut } }, running)
     this.followDeletions(origin, told)
     this.advance(origin, to)
@@ -155,6 +167,29 @@ export class Checkpoints {
   tree(task: string): ServedTree {
     const deleted = readNonEmptyText(this.folderOf(task, 'deleted'))
     return buildTreeFromPath(this.completeOf(task), deleted?.split('\0'))
+  }
+
+  othersOf(task: string): OtherFiles {
+    return new OtherFiles(this.folderOf(task))
+  }
+
+  /** @throws CodedError `files.forgotten` */
+  otherFilesTree(task: string): ServedTree {
+    const others = this.othersOf(task).find()
+    if (others === undefined) throw new CodedError('files.forgotten', { id: task })
+    return new ServedTree(others)
+  }
+
+  /** @returns `null` without checkpoints, because the task then begins afresh. */
+  describeOthers({ task }: { readonly task: string }): StoredOthers | null {
+    if (listFolderIfExists(this.folderOf(task, 'complete')).length === 0) return null
+    const others = this.othersOf(task)
+    const { entries = [], deleted = [], about } = others.find() ?? {}
+    return {
+      hasAny: entries.length + deleted.length > 0,
+      isCurrent: about !== undefined && !others.isOutdated,
+      withheld: about?.withheld?.slice(0, LIMITS.namedPathsMax) ?? [],
+    }
   }
 
   /** Returns the folder with a task's complete checkpoints. @throws CodedError `files.forgotten` if it is missing or empty. */
@@ -205,12 +240,14 @@ export class Checkpoints {
 
   /**
    * Adds the stored versions of the checkpoints that a worker has withheld from its results, and the save that an unproven one has replaced.
+   * @param others the stored other files, which are added too.
    * @returns the entries of the results, with those.
    */
   async addToResults(
     request: Origin & ResultOrigin,
     staging: DownloadStagingArea,
     { placed: { entries }, about }: { placed: Pick<Made, 'entries'>; about?: SourceTreeInfo['about'] },
+    others?: Made,
   ): Promise<readonly Entry[]> {
     const { task, below, label } = request
     setDamagedCheckpointsAside(this.folderOf(task))
@@ -234,14 +271,19 @@ export class Checkpoints {
       path: `${below}/${entry.path}`,
     })).filter(({ kind, path }) => kind !== 'folder' && wanted.has(path) && isFree(path))
     const aside = isDoubted ? saved.map((entry) => ({ ...entry, path: `${savedAs}/${entry.path}` })) : []
-    const added = new Set<Entry>([...splitUnsupportedLinks(staging.folder, found)[0], ...aside])
+    const beside = new Set(others?.entries.filter(({ kind }) => kind !== 'folder'))
+    const added = new Set<Entry>([
+      ...splitUnsupportedLinks(staging.folder, [...found, ...beside])[0],
+      ...aside,
+    ])
     const all = inWalkOrder(indexByPath([...withAncestors([...added]), ...entries]).values())
     const local = withLocalEntryNames(staging.folder, all, label)
     for (const [at, entry] of all.entries()) {
       if (!added.has(entry)) continue
       const to = join(staging.folder, local[at]?.path ?? entry.path)
       const [from, top] = wanted.has(entry.path) ? [stored, below] : [earlier, savedAs]
-      await copyAsIs(join(from, relative(top, entry.path)), to)
+      const isOther = others !== undefined && beside.has(entry)
+      await copyAsIs(isOther ? join(others.folder, entry.path) : join(from, relative(top, entry.path)), to)
       if (isFile(entry)) all[at] = fileEntry(lstatSync(to), entry.path, Date.now())
     }
     if (added.size > 0) await staging.sync(local)

@@ -65,7 +65,7 @@ interface CopyOrder extends CopyRequest {
 
 /** Hooks for copying into a target that has local changes. */
 export interface CopyMergeHooks {
-  begin(entries: readonly Entry[]): void
+  begin(entries: readonly Entry[], about: SourceTreeInfo['about']): void
   /** Returns true to skip this entry and leave the target path untouched. */
   leaves(entry: Entry, here: Stats | undefined): boolean
   /** Called just before an entry is moved into the target. @param isSame whether the existing file already has the same content. */
@@ -96,7 +96,7 @@ export async function copyTree(
     throw malformedTransferError('a single file is a tree')
   if (order.mustRenew === true && !told.isFile) requireEarlierCopy(order, told.placed.entries)
   if (order.makesParents === true) makeFolderSync(dirname(to))
-  order.merge?.begin?.(told.placed.entries)
+  order.merge?.begin?.(told.placed.entries, told.about)
   const copy = new Copy(transfer, order, old)
   const { changed, bytes } = await copy.run()
   if (records !== undefined && (told.placed !== old || copy.hasWritten)) {
