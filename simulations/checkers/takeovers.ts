@@ -22,6 +22,7 @@ export class Takeovers implements Observer {
   /** In the order of their logs. */
   private readonly all: Takeover[] = []
   private readonly logs = new Map<PeerId, number>()
+  private readonly changedAtMs = new Map<PeerId, number>()
 
   /** Whether a node that takes over has not recorded yet for which machines P1 is waived. */
   get isBeginning(): boolean {
@@ -41,6 +42,11 @@ export class Takeovers implements Observer {
   /** The first index of the log on the node's disk. */
   logAt(node: PeerId): number {
     return this.logs.get(node) ?? 0
+  }
+
+  /** When the node began to follow the log on its disk. */
+  changedLogAtMs(node: PeerId): number {
+    return this.changedAtMs.get(node) ?? 0
   }
 
   /** Whether a node may still execute something under the log `log` after a later log has given it to another one. */
@@ -70,6 +76,8 @@ export class Takeovers implements Observer {
         this.logs.set(observation.node, this.logOf(observation.log.base.index))
         return
       case 'snapshot-installed':
+        if (this.logOf(observation.base.index) !== this.logAt(observation.node))
+          this.changedAtMs.set(observation.node, observation.atMs)
         this.logs.set(observation.node, this.logOf(observation.base.index))
         return
       default:

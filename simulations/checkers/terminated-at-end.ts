@@ -2,8 +2,8 @@
  * A user who was told the final result of a task may reuse the machine, so nothing of the task runs at that time or
  * later (P3, P4). That includes an acknowledged cancel. As for `SingleOwner`, clock rates must keep their bound.
  *
- * A takeover does not wait for a machine that it could not reach. When that machine changes to the new log, its leases end at
- * once, and its commands only afterwards. `docs/promises.md` names this exception, and `SingleOwner` makes it too.
+ * A takeover does not wait for a machine that it could not reach. So a submitter that has followed the new log before its worker
+ * cannot know when the command ends (ADR 0050). `docs/promises.md` names this exception, and `SingleOwner` makes it too.
  */
 import type { PeerId, ScopeKey, TaskId } from '../../src/base/index.ts'
 import type { Observation, Observed } from '../observation.ts'
@@ -46,12 +46,17 @@ export class TerminatedAtEnd implements Checker {
     // All violations were reported when they happened.
   }
 
-  private settles({ task, state, mayBeRunning, atMs }: Observed<'task-settled'>): void {
+  private settles({ node: submitter, task, state, mayBeRunning, atMs }: Observed<'task-settled'>): void {
     if (mayBeRunning === true) return
     const key = keyOfTask(task)
     this.settled.set(key, state)
+    const { takeovers } = this
+    const isExcepted = (worker: PeerId, log: number): boolean =>
+      takeovers.logAt(worker) > log &&
+      takeovers.isWaived(worker, log) &&
+      takeovers.changedLogAtMs(worker) > takeovers.changedLogAtMs(submitter)
     for (const { key: other, execution, node, log } of this.running.values())
-      if (other === key && !(this.takeovers.logAt(node) > log && this.takeovers.isWaived(node, log)))
+      if (other === key && !isExcepted(node, log))
         this.report(`${execution} still runs when ${key} is reported as ${state}`, node, atMs)
   }
 

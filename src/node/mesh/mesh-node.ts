@@ -104,7 +104,7 @@ import {
   TERMINATION_PROOF_MS,
   type WorkerContext,
 } from '../worker/worker-context.ts'
-import { dispatchAuthorityEvent } from './authority-events.ts'
+import { dispatchAuthorityEvent, OrphanedLeases } from './authority-events.ts'
 import { startExpulsionHandling } from './expulsion-effects.ts'
 import type { HookSet } from './hooks.ts'
 
@@ -178,6 +178,7 @@ export class MeshNode {
   readonly hooks: HookSet
   readonly rights: RoleChecker
   readonly core: RaftCore
+  readonly orphanedLeases: OrphanedLeases
   readonly rpc: Rpc
   readonly streams: StreamRouter
   readonly authority: AuthorityDriver
@@ -232,6 +233,7 @@ export class MeshNode {
     this.wallClocks = new ClockSkewTracker({ ...init, rpc: this.rpc, onSample: this.ownClock.take })
     this.absences = new SuspendDetector({ ...init, self: init.identity.nodeId })
     this.core = createRaftCore(init)
+    this.orphanedLeases = new OrphanedLeases(scheduler, init.config.driftRatio)
     this.features = new FeatureGate(init, this)
     this.authority = this.createAuthority()
     this.raft = this.createRaftDriver()
