@@ -113,7 +113,7 @@ export const EVENT_TYPES = {
   'task:schedule_ended': 'has recorded, as the leader, how a run of a schedule ended',
   'task:schedule_missed': 'has recorded, as the leader, that a schedule missed due times',
   'task:silent':
-    'runs a task that has neither printed nor used its GPUs for 15 minutes; it is recorded once for an attempt',
+    'runs a task that has not used its GPUs for 15 minutes, and has printed nothing or keeps others waiting; it is recorded once for an attempt',
   'task:server_down': 'has a server that keeps ending, waits to start again, or is out of reach',
   'task:server_up': 'has a server that was down, and runs again',
   'task:files_deleted':

@@ -96,7 +96,7 @@ test.each([
     expect(await bars.nth(4).getAttribute('title')).toMatch(/^ablation: starts about .*, ends about /)
     await shows(
       region(page, 'Timeline'),
-      /lr\[6\] has run for 55 min, .* has neither printed[\s\S]*not recorded/,
+      /lr\[6\] has run for 55 min, .* has not used its GPU[\s\S]*not recorded/,
     )
     await examine(page, `timeline-${width}`)
     await page.getByLabel('Time shown').selectOption({ index: 2 })

@@ -190,7 +190,7 @@ export const TASK_ERRORS = {
     'it is tried again at its turn, unless `populi cancel {taskId}` ends it',
   ),
   'task.gpu_idle': entry(
-    'task {task} has neither printed nor used its GPU for over {minutes} minutes{waiting}',
+    'task {task} has not used its GPU for over {minutes} minutes{waiting}',
     409,
     4,
     '`populi logs {taskId}` shows its last output, and `populi cancel {taskId}` ends it',

@@ -90,8 +90,8 @@ test('two silent tasks are problems by name while nobody waits, each with one ev
   expect(monitor.recordFields).toEqual({})
   await poll(2 * MINUTE_MS)
   expect(await listFaults()).toEqual([
-    'task ID (seed7) has neither printed nor used its GPU for over 15 minutes',
-    'task ID has neither printed nor used its GPU for over 15 minutes',
+    'task ID (seed7) has not used its GPU for over 15 minutes',
+    'task ID has not used its GPU for over 15 minutes',
   ])
   card.percent = 1
   await poll(POLL_MS)
@@ -102,7 +102,7 @@ test('two silent tasks are problems by name while nobody waits, each with one ev
   expect(monitor.recordFields.silent_tasks).toHaveLength(2)
   expect(listEvents()).toHaveLength(2)
   expect(describeRuleEvent(listEvents()[1] as never)).toBe(
-    '"forever" on desk has neither printed nor used its GPU for 15 min.',
+    '"forever" on desk has not used its GPU for 15 min.',
   )
 })
 
@@ -115,6 +115,19 @@ test('a task that is meant to wait is a problem only while another one waits, al
   await poll(POLL_MS)
   expect(monitor.recordFields.idle_gpu_task).toBe(Number(taskId))
   expect(await listFaults()).toEqual(Array(2).fill(expect.stringContaining('while other tasks wait')))
+})
+
+test('a task that prints, as an editor does, is a problem while another one waits for its unused GPU', async () => {
+  const { taskId } = await submit('lines 100000 10')
+  await submit('lines 100000 10')
+  await poll(SILENT_MS)
+  expect(monitor.recordFields).toEqual({})
+  await submit('sleep 1')
+  await poll(POLL_MS)
+  expect(monitor.recordFields.idle_gpu_task).toBe(Number(taskId))
+  card = { percent: 50, computing: [{}] }
+  await poll(POLL_MS)
+  expect(monitor.recordFields).toEqual({})
 })
 
 test('an idle task ends at its idle timeout, and the time without a poll does not count', async () => {

@@ -102,7 +102,7 @@ export const BUSY_DAY: Partial<OverviewView> = {
       node: DESK,
       subject: undefined,
       taskId: taskId('22'),
-      fault: 'task lr[6] has neither printed nor used its GPU for over 30 minutes',
+      fault: 'task lr[6] has not used its GPU for over 30 minutes',
       remedy: '`populi cancel 22` ends it',
     },
   ],

@@ -11,15 +11,18 @@ interface ProcessUsage {
 }
 
 export interface ActivitySample {
-  /** Output, input or load on a GPU since the last poll. */
+  /** Output or input since the last poll. */
   readonly isActive: boolean
+  readonly hasGpuLoad?: boolean
   /** By pid. `undefined` if the task's work cannot be measured, which counts as load. */
   readonly processes: ReadonlyMap<number, ProcessUsage> | undefined
 }
 
 /** Time counts in polls, so that it stands still while the machine sleeps. */
 export class IdleClock {
-  /** Without output, input and load on a GPU. */
+  /** Without load on a GPU. */
+  unusedMs = 0
+  /** Also without output and input. */
   silentMs = 0
   /** Also without load on the CPU and on disks. */
   idleMs = 0
@@ -27,7 +30,7 @@ export class IdleClock {
   /** Summed over a window, because a waiting server has short bursts. */
   private used = { ms: 0, cpuMs: 0, diskBytes: 0 }
 
-  poll({ isActive, processes }: ActivitySample): void {
+  poll({ isActive, hasGpuLoad, processes }: ActivitySample): void {
     const { used } = this
     used.ms += POLL_MS
     for (const [pid, { cpuMs, diskBytes }] of processes ?? []) {
@@ -40,7 +43,8 @@ export class IdleClock {
       !isMeasured || used.cpuMs > LIMITS.idleCpuMsMax || used.diskBytes > LIMITS.idleDiskBytesMax
     if (hasLoad || used.ms >= LIMITS.idleTimeoutMsMin) this.used = { ms: 0, cpuMs: 0, diskBytes: 0 }
     this.processes = processes
-    this.silentMs = isActive ? 0 : this.silentMs + POLL_MS
-    this.idleMs = isActive || hasLoad ? 0 : this.idleMs + POLL_MS
+    this.unusedMs = hasGpuLoad ? 0 : this.unusedMs + POLL_MS
+    this.silentMs = isActive || hasGpuLoad ? 0 : this.silentMs + POLL_MS
+    this.idleMs = isActive || hasGpuLoad || hasLoad ? 0 : this.idleMs + POLL_MS
   }
 }

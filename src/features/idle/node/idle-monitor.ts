@@ -49,16 +49,15 @@ export class IdleMonitor {
       const clock = this.clocks.get(attempt) ?? new IdleClock()
       this.clocks.set(attempt, clock)
       clock.poll({
-        isActive:
-          all.filter(({ execution }) => execution.takeActivity()).length > 0 ||
-          own.some((gpu) => gpu === undefined || mayHaveTaskLoad(gpu)),
+        isActive: all.filter(({ execution }) => execution.takeActivity()).length > 0,
+        hasGpuLoad: own.some((gpu) => gpu === undefined || mayHaveTaskLoad(gpu)),
         processes:
           idleTimeoutMs === undefined
             ? undefined
             : measure?.(executions, record.resources?.image !== undefined),
       })
       if (idleTimeoutMs !== undefined && clock.idleMs >= idleTimeoutMs) void attempt.stop('idle')
-      else if (own.length > 0 && clock.silentMs >= LIMITS.idleGpuTaskMsMax && this.isProblem(attempt)) {
+      else if (own.length > 0 && this.isProblem(attempt, clock)) {
         silent.push(record.taskId)
         this.recordOnce(attempt)
       }
@@ -66,8 +65,8 @@ export class IdleMonitor {
     this.publish(silent.slice(0, LIMITS.gpuDevicesMax))
   }
 
-  /** A task that is meant to wait is a problem only while it keeps others from the GPUs, and a server never. */
-  private isProblem({ task: { record }, isInteractive }: WorkerAttempt): boolean {
+  /** A task that prints or is meant to wait is a problem only while it keeps others from its unused GPUs, and a server never. */
+  private isProblem({ task: { record }, isInteractive }: WorkerAttempt, clock: IdleClock): boolean {
     const { node, gpus } = this.host
     const isMeantToWait =
       isInteractive ||
@@ -75,7 +74,8 @@ export class IdleMonitor {
       isPlaceholder(record) ||
       readIdleTimeoutMs(record.resources) !== undefined ||
       gpus.models?.isServerTask(String(record.taskId))
-    return !isEndless(record.resources) && (!isMeantToWait || node.reservations.hasGpuWaiters)
+    const idleMs = node.reservations.hasGpuWaiters ? clock.unusedMs : isMeantToWait ? 0 : clock.silentMs
+    return !isEndless(record.resources) && idleMs >= LIMITS.idleGpuTaskMsMax
   }
 
   private recordOnce(attempt: WorkerAttempt): void {

@@ -19,7 +19,7 @@ function sentenceOf(event: RuleEvent): string {
   if (SERVER_EVENTS.includes(type))
     return `The server "${detail['name']}" on ${node} ${type === 'task:server_up' ? 'runs again' : (detail['fault'] ?? 'is down')}`
   if (type === 'task:silent')
-    return `"${detail['name']}" on ${node} has neither printed nor used its GPU for ${formatDuration(LIMITS.idleGpuTaskMsMax)}`
+    return `"${detail['name']}" on ${node} has not used its GPU for ${formatDuration(LIMITS.idleGpuTaskMsMax)}`
   if (type === 'member:dead') return `${node} does not answer any more`
   if (type === 'member:left') return `The node of ${node} was stopped`
   if (type === 'member:alive') return `${node} is back`
