@@ -98,6 +98,7 @@ export {
   COMPILER_VARIABLE,
   ENVIRONMENT_TOOLS,
   isBuildVariable,
+  LAYER_MARKER,
   LOGIN_SHELL_SCRIPT,
   listAllIndexes,
   missedPathsSchema,

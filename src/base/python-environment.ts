@@ -39,6 +39,8 @@ export const pythonEnvironmentSchema = z.object({
   homePath: optional(path),
   /** A path in it that a script names, and that no worker has. */
   scriptPath: optional(path),
+  /** How its scripts activate other environments of that machine, such as `other/bin/activate` or `activate ml`. */
+  otherActivations: optional(z.array(path).max(LIMITS.namedPathsMax)),
   /** The variables that its activation sets at home, and that the task does not have. */
   unsentVariables: optional(z.array(z.string().regex(/^\w{1,100}$/)).max(LIMITS.namedPathsMax)),
   tools: optional(z.array(z.enum(ENVIRONMENT_TOOLS)).max(ENVIRONMENT_TOOLS.length)),
@@ -88,6 +90,9 @@ export const listAllIndexes = ({
   indexes = [],
   uvIndexes = [],
 }: PythonEnvironment = {}): z.output<typeof indexSchema>[] => [...indexes, ...uvIndexes]
+
+/** The file that tells a task's layer over a built environment from an environment that a command has made. */
+export const LAYER_MARKER = '.populi-layer'
 
 /** The variables that change what a package compiles. */
 export const COMPILER_VARIABLE =

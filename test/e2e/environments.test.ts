@@ -61,6 +61,9 @@ describe.runIf(canRunLaptopAndDesk())('a worker that has none of the packages', 
     await user.does(`echo 'setup = "tiny >made"' >populi.project.toml`)
     expect(await out(`$RUN -- sh -c 'cat made; tiny'; $RUN -- tiny`)).toBe('tiny 1\ntiny 1\ntiny 1')
     expect(index.requests).toBe(built)
+    const pip = PIP.replace('.venv', '$VIRTUAL_ENV')
+    await user.does(`echo 'setup = "${pip} --index-url ${index.url} tiny==3"' >populi.project.toml`)
+    expect(await out('$RUN -- tiny; $RUN -- tiny')).toBe('tiny 3\ntiny 3')
   })
 
   it('gives a task the edits in site-packages, and no other task', async () => {
@@ -68,6 +71,10 @@ describe.runIf(canRunLaptopAndDesk())('a worker that has none of the packages', 
     const { out } = await openProject(index.url, 8)
     const edit = 'sed -i s/tiny/edited/ .venv/lib/*/site-packages/tiny/__init__.py'
     expect(await out(`$RUN -- tiny; ${edit}; $RUN -- tiny`)).toBe('tiny 8\nedited 8')
+    const show = `python3 -c 'import tiny; print(open(tiny.__path__[0] + "/cfg.txt").read())'`
+    expect(await out(`sed -i s/default/mine/ .venv/lib/*/site-packages/tiny/cfg.txt; $RUN -- ${show}`)).toBe(
+      'mine',
+    )
     expect(await (await openProject(index.url, 8)).out('$RUN -- tiny')).toBe('tiny 8')
   })
 
@@ -77,6 +84,8 @@ describe.runIf(canRunLaptopAndDesk())('a worker that has none of the packages', 
     await user.does(`mv .venv ~/x; printf '. ~/x/bin/activate\\ntiny\\n' >go.sh`)
     const { out, err } = await user.does('$RUN -- bash go.sh')
     expect([out, err]).toEqual(['tiny 1', expect.stringContaining('a script names ~/x/bin/activate')])
+    await user.does(`python3 -m venv --without-pip ~/y; printf '. ~/y/bin/activate\\ntiny\\n' >>go.sh`)
+    expect(await user.type('$RUN -- bash go.sh')).toMatchObject({ code: 1, out: 'tiny 1' })
   })
 
   it('keeps what a command installs from other tasks, and gives `exec` the environment, also after a restart', async () => {

@@ -16,7 +16,7 @@ export const ENVIRONMENT_LIMITS = {
   gpuBuildsMax: 16,
   /** The files of one such package. One with more is named. */
   uploadedPackageFilesMax: 2000,
-  /** The Python files in `site-packages` that were edited after their installation. With more, the task is refused. */
+  /** The files in `site-packages` that were edited after their installation. With more, the task is refused. */
   editedModulesBytesMax: MiB,
   /** The record of an environment, or its uploaded packages, without compression. A worker builds nothing from a larger one. */
   unpackedEnvironmentBytesMax: 16 * MiB,

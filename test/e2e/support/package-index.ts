@@ -16,6 +16,7 @@ export function buildWheel(
   const files = {
     [`${name}/__init__.py`]: `def main():\n    print("${name} ${version}")\n`,
     [`${name}/data`]: bytes,
+    [`${name}/cfg.txt`]: 'default\n',
     [`${name}.pth`]: pth,
     ...(platform !== 'any' && { [`${name}/_fast.so`]: platform, [`${name}/_version.py`]: `# ${platform}` }),
     [`${info}/METADATA`]: `Metadata-Version: 2.1\nName: ${name}\nVersion: ${version}\n`,

@@ -1,7 +1,7 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: the syntax of requirements files.
 /** Which environment a command gets, and what is recorded of it. */
 
-import { execSync } from 'node:child_process'
+import { execSync, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { chmodSync, mkdirSync, mkdtempSync, realpathSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -21,6 +21,7 @@ import {
 } from '../../../src/features/environments/core/installed.ts'
 import { matchesDigest, readDigest } from '../../../src/features/environments/node/home/installed-files.ts'
 import { EnvironmentRecorder } from '../../../src/features/environments/node/home/recorder.ts'
+import { ACTIVATION_GUARD, writeLayer } from '../../../src/features/environments/node/layer.ts'
 import { pack, unpack } from '../../../src/features/environments/node/packing.ts'
 import { withUrlSecrets } from '../../../src/features/environments/node/url-secrets.ts'
 
@@ -476,6 +477,42 @@ test('a file that was edited after its installation is recorded, also after the 
   expect((await record('p/.venv', recorder)).edits).toBeUndefined()
   write({ [`p/.venv/${SITE}/six.py`]: 'A = 22' })
   expect((await record('p/.venv', recorder)).edits).toEqual([['six.py', 'A = 22']])
+})
+
+test('an edited data file is recorded apart from the modules, and a certificate is not', async () => {
+  const hash = createHash('sha256').update('1').digest('base64url')
+  const paths = ['six/cfg/default.yaml', 'six/same.json', 'six/cacert.pem', 'six-1.dist-info/LICENSE.txt']
+  write({
+    [`p/.venv/${SITE}/six-1.dist-info/RECORD`]: paths.map((path) => `${path},sha256=${hash},1\n`).join(''),
+    ...Object.fromEntries(
+      paths.map((path) => [`p/.venv/${SITE}/${path}`, path.includes('same') ? '1' : '22']),
+    ),
+  })
+  const { edits, dataEdits } = await record('p/.venv')
+  expect([edits, dataEdits]).toEqual([undefined, [['six/cfg/default.yaml', '22']]])
+})
+
+test.each([
+  ['source other/bin/activate', true],
+  ['. "$HOME/p/other/bin/activate" >/dev/null', true],
+  ['source ~/base/etc/profile.d/conda.sh\nconda activate other', true],
+  ['conda activate other', false],
+  ['source ~/base/etc/profile.d/conda.sh\nconda activate authors', false],
+  ['if false; then source other/bin/activate; fi; false', false],
+  ['source other/bin/activate || true', false],
+  ['source ~/p/.venv/bin/activate', false],
+])('on a worker that has only the first environment, %j ends the script: %s', async (line, ends) => {
+  const script = `source .venv/bin/activate\n${line}\necho trained`
+  write({ 'p/a.sh': script, 'p/other/pyvenv.cfg': '', '.conda/environments.txt': `${root}/p/other\n` })
+  const { otherActivations } = (await find('bash a.sh')) ?? {}
+  const layer = join(root, 'layer')
+  writeLayer(layer, { base: '', isConda: true, python: '3', files: [], folder: '', layer, otherActivations })
+  const env = { HOME: layer, PATH: '/usr/bin:/bin', BASH_ENV: join(layer, ACTIVATION_GUARD) }
+  write({ 'layer/a.sh': script })
+  const { status, stdout, stderr } = spawnSync('bash', ['a.sh'], { cwd: layer, env, encoding: 'utf8' })
+  expect([status, stdout, stderr.includes('--environment')]).toEqual(
+    ends ? [1, '', true] : [0, 'trained\n', false],
+  )
 })
 
 test('an included requirements file gives its index, and a package of its wheel folder is uploaded', async () => {

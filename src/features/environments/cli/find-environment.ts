@@ -105,6 +105,7 @@ export async function findEnvironment(
   const isInCopy = inside !== undefined && !inside.includes('/') && existsSync(join(prefix, 'pyvenv.cfg'))
   const isDropped = (asked ?? named) !== undefined && launcher !== undefined
   const unsentVariables = listCondaVariables(prefix).filter((name) => !(name in given))
+  const otherActivations = named === undefined ? listOtherActivations(shell, prefix, argv, command) : []
   return {
     prefix,
     inside,
@@ -117,6 +118,7 @@ export async function findEnvironment(
       }),
     ...(needed.length > 0 && { tools: needed }),
     ...(unsentVariables.length > 0 && { unsentVariables }),
+    ...(otherActivations.length > 0 && { otherActivations }),
     ...(!isInCopy && findHomePaths(shell, prefix, argv, { ...command, words })),
     ...(needed.includes('uv') && uvIndexes),
     ...readIndexes(search, prefix, [cwd, project]),
@@ -186,6 +188,33 @@ function findHomePaths(
     ...(homePath && { homePath: dirname(dirname(homePath)) }),
     ...(scriptPath && { scriptPath: scriptPath.replace(/^\$\//, '') }),
   }
+}
+
+/** An activation that fails here too, as of the environment of a script's author, does not count. */
+function listOtherActivations(
+  shell: Shell,
+  prefix: string,
+  argv: readonly string[],
+  { words, folders, scripts }: CommandWords,
+): string[] {
+  const areOthers = (paths: readonly string[]): boolean => {
+    const found = paths.filter((path) => isEnvironment(path) && !existsSync(join(path, 'condabin')))
+    return found.length > 0 && !found.map(toRealPath).includes(toRealPath(prefix))
+  }
+  const byPath = words
+    .filter((word) => word.endsWith('/bin/activate'))
+    .filter((word) => areOthers(listMeanings(`${expandHome(shell, word)}/../..`, folders)))
+  // Without its hook, `conda activate` does nothing in a script.
+  const ofConda = words.some((word) => /(^|\/)conda\.sh$|^shell\.bash$/.test(word))
+    ? readSmallText(expandHome(shell, '~/.conda/environments.txt')).split('\n')
+    : []
+  const byName = [...[argv.join(' '), ...scripts].join('\n').matchAll(/(?<=conda )activate ([\w.-]+)/g)]
+    .filter(([, name]) => areOthers(ofConda.filter((path) => basename(path) === name)))
+    .map(([text]) => text)
+  return [...new Set([...byPath.map((word) => word.replace(/^[$~]\//, '')), ...byName])].slice(
+    0,
+    LIMITS.namedPathsMax,
+  )
 }
 
 /** Without a project, uv takes the active environment or the nearest `.venv`. */

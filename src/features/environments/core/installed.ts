@@ -43,6 +43,11 @@ export const installedSchema = z.object({
     .array(z.tuple([z.string().regex(/^(\w[^/\0]*\/)*[^/\0]+\.py$/), z.string()]))
     .max(LIMITS.uploadedPackageFilesMax)
     .optional(),
+  /** The same for other files. A worker of version 0.6 would refuse the record if they were in `edits`. */
+  dataEdits: z
+    .array(z.tuple([z.string().regex(/^(\w[^/\0]*\/)+[^/\0]+\.\w+$/), z.string()]))
+    .max(LIMITS.uploadedPackageFilesMax)
+    .optional(),
 })
 export type Installed = z.output<typeof installedSchema>
 

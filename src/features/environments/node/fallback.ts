@@ -26,11 +26,12 @@ export function findPrivatePart(
  * at its import. @param found `undefined` if the worker's packages could not be listed.
  */
 export async function findReplacedCode(
-  { packages, edits = [] }: Installed,
+  { packages, edits = [], dataEdits = [] }: Installed,
   { names = [] }: LocalPackages,
   found: readonly WorkerPackage[] | undefined,
 ): Promise<string | undefined> {
-  if (edits.length > 0) return `your edits to ${formatFirstFew(edits.map(([path]) => path))}`
+  const edited = [...edits, ...dataEdits].map(([path]) => path)
+  if (edited.length > 0) return `your edits to ${formatFirstFew(edited)}`
   const ofNoIndex = [...names, ...packages.flatMap(({ name, url }) => (url === undefined ? [] : name))]
   const replaced = ofNoIndex.filter((name) => found?.some((one) => one.name === name) ?? true)
   for (const { name, version, url, digest = '' } of packages) {

@@ -14,12 +14,12 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { KiB, PATH_WATCH_VARIABLE } from '../../../base/index.ts'
+import { KiB, LAYER_MARKER, PATH_WATCH_VARIABLE, quoteForShell } from '../../../base/index.ts'
 import { type LocalPackages, PLACEHOLDERS } from '../core/installed.ts'
 import { ACCELERATE_HOOK } from './accelerate-hook.ts'
 
-/** Tells a layer from an environment that a command has made. */
-export const LAYER_MARKER = '.populi-layer'
+/** The file for `BASH_ENV`, in a layer whose task activates other environments. */
+export const ACTIVATION_GUARD = 'populi-guard.bash'
 /** A larger program is no script, and does not look for the Python beside it. */
 const SCRIPT_BYTES_MAX = 16 * KiB
 /** Deep enough for a package to add its own `share/jupyter/kernels/NAME`. */
@@ -27,12 +27,26 @@ const MIRRORED_LEVELS = 3
 /** Python imports `sitecustomize` after the `.pth` files. */
 const WATCH_LINE = `import os, sys; "${PATH_WATCH_VARIABLE}" in os.environ and sys.path.insert(0, os.environ["${PATH_WATCH_VARIABLE}"])\n`
 
+/** bash goes on after a failed activation, so the rest of a script would run with the wrong packages. */
+function buildActivationGuard(activations: readonly string[]): string {
+  const patterns = activations.map((one) => `*[\\ /\\"\\']${quoteForShell([one])}[\\ \\"\\']*`)
+  return `populi_guard() {
+  case "$1 " in ${patterns.join(' | ')})
+    echo "populi: the script ends, because \\\`$1\\\` has failed and it would go on with the packages of another environment. A task gets only one: submit each part as its own task, or name one for all with --environment FOLDER" >&2
+    exit 1
+  esac
+}
+trap 'populi_guard "$BASH_COMMAND"' ERR
+`
+}
+
 interface LayerPlan {
   /** The built environment. A guest may have made it, so no link in it is followed. */
   readonly base: string
   readonly isConda: boolean
   readonly python: string
   readonly files: LocalPackages['files']
+  readonly otherActivations?: readonly string[] | undefined
   /** The values of `PLACEHOLDERS`. */
   readonly folder: string
   readonly layer: string
@@ -55,6 +69,8 @@ export function writeLayer(at: string, plan: LayerPlan): void {
   }
   for (const [name, text] of Object.entries(ACCELERATE_HOOK)) writeFileSync(join(site, name), text)
   writeFileSync(join(site, 'populi-watch.pth'), WATCH_LINE)
+  if (plan.otherActivations?.length)
+    writeFileSync(join(at, ACTIVATION_GUARD), buildActivationGuard(plan.otherActivations))
   if (plan.isConda) return
   const base = JSON.stringify(join(plan.base, `lib/python${plan.python}/site-packages`))
   writeFileSync(join(site, '00-populi.pth'), `import site; site.addsitedir(${escapeNonAscii(base)})\n`)

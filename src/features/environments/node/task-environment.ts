@@ -7,6 +7,7 @@ import {
   describeFileError,
   type ExecutionId,
   formatNoticeLines,
+  LAYER_MARKER,
   type Notice,
   notice,
   type PythonEnvironment,
@@ -30,7 +31,7 @@ import { isDiskFull } from '../core/installer-output.ts'
 import { type EnvironmentBuilder, OWN } from './build/builder.ts'
 import { findPrivatePart, findReplacedCode, type WorkerPackage } from './fallback.ts'
 import { readLocked } from './gpu-needs.ts'
-import { LAYER_MARKER, writeLayer } from './layer.ts'
+import { ACTIVATION_GUARD, writeLayer } from './layer.ts'
 import { unpack } from './packing.ts'
 import { type Entry, type EntryUser, type EnvironmentStore, hashOf } from './store.ts'
 
@@ -299,7 +300,8 @@ export class TaskEnvironment {
     copy: string | undefined,
     inCopy: string | undefined,
   ): Partial<Activation> {
-    const { store, record } = this.init
+    const { store, record, environment } = this.init
+    const { isOfUv, locked, otherActivations } = environment
     const [base, isConda] = [join(entry.folder, 'env'), installed.conda !== undefined]
     const beside = store.locateLayer(copy ?? executionIdOf(record))
     const isFree =
@@ -314,6 +316,7 @@ export class TaskEnvironment {
         isConda,
         python: installed.python,
         files: this.local.files,
+        otherActivations,
         folder: copy ?? '',
         layer,
       })
@@ -322,24 +325,24 @@ export class TaskEnvironment {
     this.layer = layer
     store.hold(this.user, layer)
     // uv would replace a layer whose Python has another patch version than `.python-version`.
-    const { isOfUv, locked } = this.init.environment
     const forUv = (isOfUv || locked) && {
       UV_PROJECT_ENVIRONMENT: layer,
       UV_PYTHON: installed.python,
     }
+    const forBash = otherActivations && { BASH_ENV: join(layer, ACTIVATION_GUARD) }
     if (!isConda)
       return {
         layer,
         prefix: layer,
         first: [join(layer, 'bin')],
-        variables: { VIRTUAL_ENV: layer, ...forUv },
+        variables: { VIRTUAL_ENV: layer, ...forUv, ...forBash },
       }
     const scripts = tryOrUndefined(() => readdirSync(join(base, 'etc/conda/activate.d'))) ?? []
     return {
       layer,
       prefix: base,
       first: [join(layer, 'bin'), join(base, 'bin')],
-      variables: { CONDA_PREFIX: base, PYTHONUSERBASE: layer },
+      variables: { CONDA_PREFIX: base, PYTHONUSERBASE: layer, ...forBash },
       hasScripts: scripts.some((name) => name.endsWith('.sh')),
     }
   }

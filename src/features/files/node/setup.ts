@@ -15,8 +15,8 @@ import {
   type Stats,
   writeFileSync,
 } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
-import { quoteForShell, tryOrUndefined } from '../../../base/index.ts'
+import { basename, dirname, join, resolve } from 'node:path'
+import { LAYER_MARKER, quoteForShell, tryOrUndefined } from '../../../base/index.ts'
 import { CONTAINER_CHANGES_SCRIPT } from '../../../os/index.ts'
 import type { Command, UploadedFolder } from '../../../task/index.ts'
 import { SETUP_RUNNING_MARKER, STATE_FOLDER_NAME, setupFileOf } from '../core/index.ts'
@@ -52,13 +52,19 @@ if [ -n "$POPULI_SETUP_REPEAT" ] && list_changes "$POPULI_SETUP_FOLDER" 2>/dev/n
   echo 'populi: the setup will run before every command, because a container keeps nothing outside the folder' >&2
   POPULI_SETUP_STATE=$POPULI_SETUP_REPEAT
 fi
+# The layer of a recorded environment ends with its task. A file in it counts as made by the setup, which then runs again.
+POPULI_SETUP_MADE=\${VIRTUAL_ENV:-$PYTHONUSERBASE}
+if [ -z "$POPULI_SETUP_AUTOMATIC" ] && [ -e "$POPULI_SETUP_MADE/${LAYER_MARKER}" ] &&
+  find "$POPULI_SETUP_MADE/lib" -name __pycache__ -prune -o ! -type d -cnewer "$POPULI_SETUP_FILE" -print 2>/dev/null | read -r _
+then POPULI_SETUP_MADE=$POPULI_SETUP_MADE/.populi-setup; : > "$POPULI_SETUP_MADE"
+else POPULI_SETUP_MADE=; fi
 # After a power cut, an installer would take its empty files for installed packages.
 sync -f "$POPULI_SETUP_FOLDER" 2>/dev/null || sync 2>/dev/null
-{ echo "$POPULI_SETUP_STATE"; ls -A "$POPULI_SETUP_FOLDER"; } > "$POPULI_SETUP_FILE"
+{ echo "$POPULI_SETUP_STATE"; ls -A "$POPULI_SETUP_FOLDER"; [ -z "$POPULI_SETUP_MADE" ] || printf '%s\\n' "$POPULI_SETUP_MADE"; } > "$POPULI_SETUP_FILE"
 sync "$POPULI_SETUP_FILE" 2>/dev/null
 # File times have steps of up to 10 ms, and tell the files of the setup from those of the command.
 sleep 0.02 2>/dev/null
-unset POPULI_SETUP POPULI_SETUP_AUTOMATIC POPULI_SETUP_NO_GPUS POPULI_SETUP_REPEAT POPULI_SETUP_FOLDER POPULI_SETUP_STATE POPULI_SETUP_FILE
+unset POPULI_SETUP POPULI_SETUP_MADE POPULI_SETUP_AUTOMATIC POPULI_SETUP_NO_GPUS POPULI_SETUP_REPEAT POPULI_SETUP_FOLDER POPULI_SETUP_STATE POPULI_SETUP_FILE
 `
 
 /** A shell drops variables with names such as `my.opt`. Their values pass it under other names, and `env` sets them for the command. */
@@ -104,7 +110,7 @@ export function wrapWithSetup(
   const state = hash.digest('hex')
   // Check that the setup's files still exist: between commands, the copy keeps only machine-specific and uploaded files.
   const [last, ...made] = readSetupRecord(folder)
-  const isWhole = last === state && made.every((name) => statOf(join(folder, name)) !== undefined)
+  const isWhole = last === state && made.every((name) => statOf(resolve(folder, name)) !== undefined)
   if (!isDue && isWhole && !isReplaced(folder, made, when) && readMarker(folder) !== '') return command
   markLatestSetup(folder, copies, state)
   if (last !== '') writeFileSync(ensureSetupFile(folder), '')

@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { LAYER_MARKER } from '../../../../src/base/index.ts'
 import { hasSetupEnded, wrapWithSetup } from '../../../../src/features/files/node/setup.ts'
 
 let workspace: string
@@ -69,6 +70,27 @@ test('a setup runs again when something that it had made is gone', () => {
   expect(run('ls ..', setup)).toStrictEqual(silent('build\nsrc\nuv.lock\n'))
   rmSync(join(copy, 'build'), { recursive: true })
   expect(run('ls ..', setup)).toStrictEqual(told(setup, 'build\nsrc\nuv.lock\n'))
+})
+
+test.each([
+  ['lib/added.py', true],
+  ['lib/__pycache__/a.pyc', false],
+])('a setup that writes %s into the layer of its task runs again for a new layer: %s', (path, isRepeated) => {
+  const env = { VIRTUAL_ENV: join(workspace, 'layer') }
+  const renewLayer = () => {
+    rmSync(env.VIRTUAL_ENV, { recursive: true, force: true })
+    mkdirSync(join(env.VIRTUAL_ENV, 'lib/__pycache__'), { recursive: true })
+    for (const name of [LAYER_MARKER, 'lib/own.pth']) writeFileSync(join(env.VIRTUAL_ENV, name), '')
+  }
+  // Like an installer, it takes longer than a step of file times.
+  const run = `file=$VIRTUAL_ENV/${path}; until touch $file; [ $file -nt $POPULI_SETUP_FILE ]; do :; done`
+  const wrap = () => wrapWithSetup({ argv: ['true'], env }, copy, { run, when: [] })
+  renewLayer()
+  const first = wrap()
+  spawnSync(first.argv[0], first.argv.slice(1), { env: { ...process.env, ...first.env } })
+  expect(wrap().argv).toEqual(['true'])
+  renewLayer()
+  expect(wrap().argv.length > 1).toBe(isRepeated)
 })
 
 test('a variable whose name a shell refuses reaches the command', () => {

@@ -94,7 +94,7 @@ export class EnvironmentBuilder {
       else await this.createVenv(installer, installed.python, builder)
       if (installed.packages.length > 0)
         await new PipBuild(request).install(installed.packages, installed.overlapping)
-      if (installed.edits) await applyEdits(installer, installed)
+      if (installed.edits ?? installed.dataEdits) await applyEdits(installer, installed)
       // What a task installs goes into its layer. A guest could not save its bytecode later.
       if (installed.conda)
         await installer.run(['sh', '-c', 'printf "[install]\\nuser = true\\n" >env/pip.conf'])
@@ -222,8 +222,11 @@ for name, text in json.load(open(sys.argv[1], encoding='utf8')):
         os.unlink(path)
         with open(path, 'wb') as file: file.write(text.encode('latin1'))`
 
-async function applyEdits(installer: Installer, { python, edits }: Installed): Promise<void> {
-  const list = installer.writeList([JSON.stringify(edits)])
+async function applyEdits(
+  installer: Installer,
+  { python, edits = [], dataEdits = [] }: Installed,
+): Promise<void> {
+  const list = installer.writeList([JSON.stringify([...edits, ...dataEdits])])
   const result = await installer.run([
     'env/bin/python',
     '-ISc',

@@ -116,7 +116,13 @@ export async function matchesDigest(
   return parseDigest(await readDigest(info, files))[part] === wanted[part]
 }
 
-/** A Python file as its package has installed it. */
+/** Certificates belong to their machine, and the rest is written by installers or built for one system. */
+const isDataFile = (path: string): boolean =>
+  /^(\w[^/]*\/)+[^/]+\.\w+$/.test(path) &&
+  !/\.(pyc|pem|crt)$|\.dist-info\//.test(path) &&
+  !BUILD_OUTPUT.test(path)
+
+/** A Python file or data file as its package has installed it. */
 export interface Module {
   readonly hash: string
   readonly size: number
@@ -139,13 +145,14 @@ export async function readModules(
   const names = new Set<string>()
   for (const { name, info, knownMs } of packages)
     for (const { path, hash, size } of parseRecord(await readIfExists(join(info, 'RECORD')))) {
-      if (!/^(\w[^/]*\/)*[^/]+\.(py|so)$/.test(path) || !hash.startsWith('sha256=')) continue
+      const isCode = /^(\w[^/]*\/)*[^/]+\.(py|so)$/.test(path)
+      if (!(isCode || isDataFile(path)) || !hash.startsWith('sha256=')) continue
       const other = files.get(path)
-      if (other !== undefined && other.hash !== hash) names.add(other.name).add(name)
+      if (isCode && other !== undefined && other.hash !== hash) names.add(other.name).add(name)
       files.set(path, { name, hash, size: Number(size), knownMs })
     }
   return {
-    modules: new Map([...files].filter(([path]) => path.endsWith('.py'))),
+    modules: new Map([...files].filter(([path]) => !path.endsWith('.so'))),
     overlapping: packages.flatMap(({ name }) => (names.has(name) ? name : [])),
   }
 }
@@ -157,13 +164,13 @@ const STATS_PER_TURN = 500
 export async function readEdits(
   site: string,
   modules: ReadonlyMap<string, Module>,
-): Promise<Installed['edits']> {
+): Promise<Pick<Installed, 'edits' | 'dataEdits'> | undefined> {
   const edits: [string, string][] = []
   let [count, bytes] = [0, 0]
   for (const [path, module] of modules) {
     if (++count % STATS_PER_TURN === 0) await setImmediate()
     const stats = statSync(`${site}/${path}`, { throwIfNoEntry: false })
-    if (stats === undefined || (stats.size === module.size && stats.mtimeMs <= module.knownMs)) continue
+    if (!stats?.isFile() || (stats.size === module.size && stats.mtimeMs <= module.knownMs)) continue
     const content = await readFile(join(site, path))
     // Some wheels have their hashes in hex, or with padding.
     const digest = createHash('sha256').update(content).digest()
@@ -176,7 +183,8 @@ export async function readEdits(
       checkLimit(`the bytes of the edited files in ${site}`, bytes, LIMITS.editedModulesBytesMax)
     }
   }
-  return edits.length > 0 ? edits : undefined
+  if (edits.length === 0) return undefined
+  return Object.groupBy(edits, ([path]) => (path.endsWith('.py') ? 'edits' : 'dataEdits'))
 }
 
 /** Such a script of setuptools has a few lines. */

@@ -74,7 +74,7 @@ export class EnvironmentRecorder {
           ...recorded.privateNames.map((name) => `the files of ${name}`),
           ...extensions,
         ]),
-        packages: edits ? pack({ ...installed, edits }) : recorded.packages,
+        packages: edits ? pack({ ...installed, ...edits }) : recorded.packages,
         local: recorded.local,
         extensions: extensions.length > 0 ? extensions : undefined,
       }
