@@ -55,6 +55,30 @@ test('F1: a restore brings the trial back, keeps the result, and can be repeated
   expect(await restore(mesh, 1)).toMatchObject({ files: 1, displaced: [], beside: [] })
 })
 
+test('an ignored result is still uploaded after a touch or a copy, with its new time, and not after an edit', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { '.gitignore': 'out\n' })
+  await mesh.run('attic', (copy) => write(copy, { 'out/a': 'a', 'out/b': 'b', 'out/c': 'c' }))
+  rmSync(join(mesh.folder, 'out/b'))
+  write(mesh.folder, { 'out/b': 'b', 'out/c': 'x' })
+  for (const seconds of [1_000_000, 2_000_000]) {
+    for (const name of 'abc') utimesSync(join(mesh.folder, 'out', name), seconds, seconds)
+    await mesh.run('nas', (copy) => {
+      expect(textsOf(copy)).toEqual({ 'out/a': 'a', 'out/b': 'b' })
+      expect(statSync(join(copy, 'out/a')).mtimeMs).toBeGreaterThanOrEqual(seconds * 1000)
+    })
+  }
+})
+
+test('a restored result is uploaded although git ignores it, and a restored trial is not', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { '.gitignore': 'out\n', 'out/mine': 'trial' })
+  await mesh.run('attic', rewrite({ 'out/best': 'first' }))
+  await mesh.run('attic', rewrite({ 'out/new': 'second', 'out/mine': 'second' }))
+  await restore(mesh, 2)
+  await mesh.run('nas', (copy) => expect(textsOf(copy)).toEqual({ 'out/best': 'first', 'out/new': 'second' }))
+})
+
 test('a restore into another folder replaces nothing there', async () => {
   const mesh = new Household()
   write(mesh.root, { 'project/.gitignore': 'a\n', 'project/a': 'trial', 'other/a': 'mine' })

@@ -157,6 +157,7 @@ export function restoreDisplaced(
           barrier: store.barrier,
           saveOutside: (path, from) => store.displaced.save(`${task}-restore`, path, from),
         })
+        if (to === folder) trackRestoredResults(store, folder, entries)
         receipts.push(withUserPaths(receipt))
         await sync()
       } finally {
@@ -166,6 +167,17 @@ export function restoreDisplaced(
     const { files, bytes, beside, displaced = [] } = abridgeReceipt(combineReceipts(receipts))
     return { files, bytes, beside: beside.map(({ as }) => as), missing: [], displaced: [...displaced] }
   })
+}
+
+/** The next command gets a restored result even if git ignores it. The user's own ignored files stay here. */
+function trackRestoredResults(store: FolderSnapshotStore, folder: string, entries: readonly Entry[]): void {
+  for (const entry of entries.filter(isFile)) {
+    const location = placeAtHome(folder, entry.path)
+    const now = statIfExists(location)
+    const made =
+      now && isSameVersion(entry, now) && store.made.list(now).find(({ path }) => path === location)
+    if (made) store.placed.trackRestored(folder, entry.path, String(made.task), now)
+  }
 }
 
 /** Restores the folder of a submission, without the large results that it did not upload. @throws CodedError `input.invalid` */

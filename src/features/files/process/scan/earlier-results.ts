@@ -8,7 +8,12 @@ import {
   pickSmallestWithinBudget,
   type UploadExclusionReason,
 } from '../../core/index.ts'
-import { isUneditedResult, type PlacedResultsByPath, withWorkerFileStamps } from '../store/placed-results.ts'
+import {
+  isEqualToResult,
+  isUneditedResult,
+  type PlacedResultsByPath,
+  withWorkerFileStamps,
+} from '../store/placed-results.ts'
 import type { LeftOutPath } from './excluded-paths.ts'
 
 interface Candidate {
@@ -51,7 +56,8 @@ export class EarlierResults {
   take(path: string, root: string, { by }: UploadExclusionReason, stats: Stats): boolean {
     if (this.data.has(path)) return true
     const result = this.results.get(path)
-    if (result === undefined || !isUneditedResult(result, stats)) return false
+    if (result === undefined || !(isUneditedResult(result, stats) || isEqualToResult(result, stats)))
+      return false
     if (stats.isFile() && (result.early || !includesTask(this.needed, result.task)))
       this.candidates.push({ size: stats.size, path, root, by, node: result.node })
     return true

@@ -26,13 +26,15 @@ export interface PlacedResult extends ResultMaker {
   readonly local: FileStamps | 'folder' | 'deleted'
   /** The `stat` values that the file had on the worker, if it is that version. */
   readonly origin: FileStamps | undefined
+  /** The `stat` values of a file that has a result's content again, after a touch, a copy or a restore. It counts as an edit, but is still uploaded. */
+  readonly equal?: FileStamps | undefined
   /** The result arrived after the latest snapshot of its folder was taken. */
   readonly isNew?: boolean
 }
 export type PlacedResultsByPath = ReadonlyMap<string, PlacedResult>
 
 /** The released format. An early file has a negative `task`. Inode 0 stands for a folder or an unknown origin, and -1 for a deletion. */
-interface Row extends Pick<ResultMaker, 'node' | 'attempt' | 'isInterrupted' | 'array'> {
+interface Row extends Pick<PlacedResult, 'node' | 'attempt' | 'isInterrupted' | 'array' | 'equal'> {
   readonly local: FileStamps
   readonly origin: FileStamps
   readonly task: number
@@ -50,7 +52,7 @@ function decodeRow({ local, origin, task, isMirrored, ...rest }: Row): PlacedRes
 }
 
 function encodeRow(result: PlacedResult): Row {
-  const { local, origin = NO_STAMPS, task, early, node, attempt, isInterrupted, array } = result
+  const { local, origin = NO_STAMPS, task, early, node, attempt, isInterrupted, array, equal } = result
   const stamps = typeof local === 'object' ? local : { ...NO_STAMPS, ino: local === 'folder' ? 0 : -1 }
   return {
     task: (early ? -Number(task) : Number(task)) || 0,
@@ -58,6 +60,7 @@ function encodeRow(result: PlacedResult): Row {
     attempt,
     isInterrupted,
     array,
+    equal,
     ...(early === 'mirrored' && { isMirrored: true }),
     local: stampsOf(stamps),
     origin: stampsOf(origin),
@@ -103,6 +106,18 @@ export class DownloadedResultIndex {
     if (rows.length > 0) this.write(folder, rows, 'REPLACE')
   }
 
+  /** Records a restored result of `task`. No file has the time of its `local`, so it counts as an edit. */
+  trackRestored(folder: string, path: string, task: string, now: Stats): void {
+    const row = encodeRow({
+      task,
+      node: '',
+      local: { ...stampsOf(now), mtimeMs: 0 },
+      origin: undefined,
+      equal: stampsOf(now),
+    })
+    this.write(folder, [[path, row]], 'REPLACE')
+  }
+
   /** Changes the stamps of a result without making it a new one. */
   restamp(folder: string, path: string, { isNew: _, ...result }: PlacedResult): void {
     const row = JSON.stringify(encodeRow(result))
@@ -145,6 +160,11 @@ export const stampsOf = ({ size, mtimeMs, ctimeMs, ino }: FileStamps): FileStamp
   ctimeMs,
   ino,
 })
+
+export const isEqualToResult = (
+  { equal }: Pick<PlacedResult, 'equal'> = {},
+  now: Stats | undefined,
+): boolean => equal !== undefined && isUneditedResult({ local: equal }, now)
 
 /** Whether a downloaded result is unedited. Compares mtime but not ctime, so a `chmod` or a new hard link is not an edit. */
 export function isUneditedResult({ local }: Pick<PlacedResult, 'local'>, now: Stats | undefined): boolean {

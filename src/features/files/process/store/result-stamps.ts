@@ -13,6 +13,7 @@ import { compareFileContents } from '../placing/versions.ts'
 import { fileEntry } from '../walk.ts'
 import type { ContentStore } from './content-store.ts'
 import {
+  isEqualToResult,
   isUneditedResult,
   localStampsOf,
   type PlacedResult,
@@ -20,7 +21,7 @@ import {
   stampsOf,
 } from './placed-results.ts'
 
-/** @returns the results that a remount has given other stamps, and those that were edited without a change of theirs. */
+/** @returns the results that a remount has given other stamps, those that were edited without a change of theirs, and those that were only touched. */
 export function checkStamps(
   folder: string,
   placed: PlacedResultsByPath,
@@ -29,15 +30,16 @@ export function checkStamps(
   const found = [...placed].flatMap(([path, result]) => {
     const local = localStampsOf(result)
     const now = local && tryOrUndefined(() => statIfExists(placeAtHome(folder, path)))
-    if (!local || !now || now.isDirectory()) return []
+    if (!local || !now || now.isDirectory() || isEqualToResult(result, now)) return []
     // An early file has no stored content, and its command replaces it without asking. So its time must be the same.
     const isAlike = result.early ? isSameVersion(local, now) : maySameVersion(local, now)
-    return isAlike ? { size: now.size, ctimeMs: now.ctimeMs, path, result, now } : []
+    const mayBeTouched = !result.early && now.isFile() && now.size === local.size
+    return isAlike || mayBeTouched ? { size: now.size, ctimeMs: now.ctimeMs, path, result, now, isAlike } : []
   })
   const doubted = pickDoubted(found)
   const corrected = new Map<string, PlacedResult>()
   for (const one of found) {
-    const { path, result, now } = one
+    const { path, result, now, isAlike } = one
     const looksUnedited = isUneditedResult(result, now)
     if (looksUnedited && !doubted.has(one)) continue
     const stored =
@@ -46,8 +48,9 @@ export function checkStamps(
     if (isEdited && looksUnedited)
       corrected.set(path, { ...result, local: { ...stampsOf(now), ino: SYNTHETIC_INODE_BASE } })
     // Without its content, the file stays a result, but nothing proves that it is the worker's version.
-    if (!isEdited && !looksUnedited)
+    if (!isEdited && !looksUnedited && isAlike)
       corrected.set(path, { ...result, local: stampsOf(now), origin: stored ? result.origin : undefined })
+    if (!isEdited && !isAlike && stored) corrected.set(path, { ...result, equal: stampsOf(now) })
   }
   return corrected
 }

@@ -65,7 +65,12 @@ import { sizeOf } from '../walk.ts'
 import { digestCode } from './code-digest.ts'
 import { listChangedInputs, requireSubmission } from './input-differences.ts'
 import { describeOutside, findUploadWith, listLastSeen } from './outside-snapshots.ts'
-import { isUneditedResult, localStampsOf, type PlacedResultsByPath } from './placed-results.ts'
+import {
+  isEqualToResult,
+  isUneditedResult,
+  localStampsOf,
+  type PlacedResultsByPath,
+} from './placed-results.ts'
 import type {
   FolderScan,
   NewSnapshot,
@@ -472,7 +477,15 @@ export class Snapshots {
     )
     writeFileSync(marker, '')
     if (entries.length > 0) store.mounts.record(folder)
-    store.placed.settle(folder, gone)
+    const isEqual = (path: string): boolean =>
+      isEqualToResult(
+        placed.get(path),
+        tryOrUndefined(() => statIfExists(placeAtHome(folder, path))),
+      )
+    store.placed.settle(
+      folder,
+      gone.filter((path) => !isEqual(path)),
+    )
     return { ...tree, snapshot }
   }
 
