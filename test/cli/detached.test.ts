@@ -87,6 +87,15 @@ test('logs: each byte goes where the task wrote it; what is missing is told wher
   ])
 })
 
+test('logs: a pipe gets exit code 6 if a full disk has cost output, unless it asks only for the end', async () => {
+  const control = new FakeControl()
+  const view = await control.task(DONE.taskId)
+  control.task = async () => ({ ...view, state: 'completed', lostOutputBytes: 70 })
+  control.onLogs = (_, report) => report({ type: 'missing', bytes: 70 })
+  expect((await cli(['logs', '81'], { control })).code).toBe(6)
+  expect((await cli(['logs', '--tail', '1', '81'], { control })).code).toBe(0)
+})
+
 test.each([
   [[], { follow: false, tail: undefined }],
   [['-f'], { follow: true, tail: undefined }],

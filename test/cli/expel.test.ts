@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import type { NodeId } from '../../src/base/index.ts'
+import { temporaryFolder, write } from '../features/files/process/support.ts'
 import { ATTIC, DESK, FakeControl, NOW } from '../node/control/fake-control.ts'
 import { cli } from './support.ts'
 
@@ -102,6 +103,13 @@ test('expel tells who takes over when the only voter is lost, what that waives, 
   const second = await cli(['expel', 'attic'], { control, ...typed('y\n') })
   expect(second.err).toContain('attic and nas had 2 of 3 votes, so nas will take over')
   expect(second.out).toContain('run `populi expel attic` on a machine that has one.')
+})
+
+test('leave does not advise deleting displaced files with the data directory', async () => {
+  const dataDir = temporaryFolder()
+  write(dataDir, { 'files/displaced/7/study.db': 'mine' })
+  const { out } = await cli(['leave', '--yes', '--data-dir', dataDir])
+  expect(out).toContain(`\`mv ${dataDir}/files/displaced ${dataDir}-displaced\`, and then run \`rm -r`)
 })
 
 test('leave asks, tells the others, stops the node, and says what stays on the disk', async () => {

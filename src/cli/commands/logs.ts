@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { type TaskId, unreachable } from '../../base/index.ts'
+import { CodedError, LIMITS, type TaskId, unreachable } from '../../base/index.ts'
 import { type LogEvent, type LogRequest, toJson } from '../../node/control/index.ts'
 import { refuseConflictingOptions } from '../array-options.ts'
 import { addCommand, type Cli } from '../command.ts'
@@ -25,7 +25,7 @@ export function addLogsCommand(cli: Cli, program: Command): void {
     group: 'run',
     summary: 'print or follow the output of a task',
     description:
-      'Prints the output byte for byte, on standard output and standard error as the task did. A node keeps the newest 64 MiB of it, and less on a full disk. A message on standard error tells how much is missing. With -f, the command follows the output until the task has ended and its results are downloaded. Ctrl-C ends only the printing, not the task. To get the exit code of the task, use `populi wait`.',
+      'Prints the output byte for byte, on standard output and standard error as the task did. A node keeps the newest 64 MiB of it, and less on a full disk. A message on standard error tells how much is missing. If a full disk has cost output of a task that has succeeded, the exit code in a pipe or file is 6. With -f, the command follows the output until the task has ended and its results are downloaded. Ctrl-C ends only the printing, not the task. To get the exit code of the task, use `populi wait`.',
     examples: ['populi logs -f last', 'populi logs --tail 20 4711'],
     run: async ({ follow = false, tail, attempt, labels, members = labels }, [id = '']) => {
       if (members) refuseConflictingOptions('--members', { '--tail': tail, '--attempt': attempt })
@@ -38,19 +38,31 @@ export function addLogsCommand(cli: Cli, program: Command): void {
         ...(members && { members, labels }),
       }
       const parts = attempt === undefined ? await listNamedParts(cli, id, task) : []
+      const seen = { bytes: 0, hasGap: false }
+      const print = (of: string, event: LogEvent): Promise<void> => {
+        if (event.type === 'output') seen.bytes += event.chunk.length
+        else seen.hasGap = true
+        return printTaskLogEvent(cli, `task ${of}`, event)
+      }
+      // As in `run`. A log that has reached its limit always lacks a part, and scripts expect that.
+      const requireWhole = async (tasks: readonly TaskId[]): Promise<void> => {
+        const isAll = tail === undefined && attempt === undefined && seen.bytes < LIMITS.outputLogBytesMax / 2
+        if (!seen.hasGap || !isAll || cli.io.stdout.isTerminal || cli.json) return
+        for (const taskId of tasks) {
+          const view = await cli.client.task(taskId).catch(() => undefined)
+          if (view?.state === 'completed' && view.lostOutputBytes)
+            throw new CodedError('task.output_incomplete', { taskId })
+        }
+      }
       if (parts.length > 0) {
-        await printSweepLogs(cli, parts, request, (of, event) => printTaskLogEvent(cli, `task ${of}`, event))
+        await printSweepLogs(cli, parts, request, print)
         for (const part of follow ? parts : []) await awaitResults(cli, part.task.taskId)
-        return
+        return requireWhole(parts.map((part) => part.task.taskId))
       }
       if (follow) await warnIfUnreachable(cli, task)
-      await cli.client.logs(
-        task,
-        request,
-        (event) => printTaskLogEvent(cli, `task ${task}`, event),
-        cli.untilEnd,
-      )
+      await cli.client.logs(task, request, (event) => print(task, event), cli.untilEnd)
       if (follow && attempt === undefined) await awaitResults(cli, task)
+      await requireWhole([task])
     },
   })
     .argument('<id>', 'id or name of the task, or `last`')

@@ -1,7 +1,9 @@
 /** `populi leave`: removes this machine from its mesh before it is sold, given away or reinstalled. */
 
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
 import type { Command } from 'commander'
-import { CodedError, quoteForShell } from '../../../base/index.ts'
+import { CodedError, quoteForShell, tryOrUndefined } from '../../../base/index.ts'
 import { absolutePath, addCommand, type Cli, confirmWithUser, stopNode } from '../../../cli/index.ts'
 import { formatErrorSentences, joinWithAnd, printable } from '../../../cli/render/index.ts'
 import type { ExpulsionView, StatusView } from '../../../node/control/index.ts'
@@ -109,6 +111,11 @@ function leftText(
     ...(confirmed.length === 0 ? [] : [` ${joinWithAnd(confirmed)} confirmed it.`]),
     ...(silent.length === 0 ? [] : [` ${joinWithAnd(silent)} did not answer.`]),
   ].join('')
+  const displaced = join(dataDir, 'files', 'displaced')
+  // They may be the only copies, and a database among them never expires.
+  const rescue = tryOrUndefined(() => readdirSync(displaced))?.length
+    ? `save the files of yours that results have displaced with \`${quoteForShell(['mv', displaced, `${dataDir}-displaced`])}\`, and then `
+    : ''
   const lines = [
     `${nodeId} has left the mesh, and its node has stopped.${others}`,
     confirmed.length === 0 &&
@@ -120,7 +127,7 @@ function leftText(
       `Its orders do not count any more: ${joinWithAnd(orders.map(({ node, field }) => `${field} of ${node}`))}.`,
     archive &&
       `The archive is in ${printable(archive.path)} (tasks: ${archive.tasks}, events: ${archive.events}).`,
-    `Its keys, the output of its tasks, and the names and addresses of your other machines are still in ${dataDir}. To delete them, run \`${quoteForShell(['rm', '-r', dataDir])}\`.`,
+    `Its keys, the output of its tasks, and the names and addresses of your other machines are still in ${dataDir}. To delete them, ${rescue}run \`${quoteForShell(['rm', '-r', dataDir])}\`.`,
   ]
   return lines.map((line) => (line ? `${line}\n` : '')).join('')
 }
