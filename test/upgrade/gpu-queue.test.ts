@@ -49,6 +49,31 @@ describe.skipIf(compiler === undefined).each(TESTED)('3 real nodes, two of versi
       const words = ['run', '--on', 'attic', '--gpu-model', '4090', '--', 'printenv', 'CUDA_VISIBLE_DEVICES']
       expect(await desk.cli(words)).toBe('GPU-1\n')
     })
+
+    it.each([
+      ['task', 'desk'],
+      ['worker', 'attic'],
+    ])('an older %s is not preempted', async (_, worker) => {
+      const owner = worker === 'desk' ? laptop : desk
+      const options = ['--keeper', 'here', '--on', worker, '--gpus', '1']
+      const folder = mkdtempSync(join(released.folder, 'project-'))
+      const script = `until [ -e ${folder}.go ]; do sleep 0.1; done`
+      const id = (
+        await owner.cli(['submit', ...options, '--checkpoint', 'ck', '--', 'sh', '-c', script], '', folder)
+      ).trim()
+      const show = async (one: Machine, task: string) => JSON.parse(await one.cli(['task', '--json', task]))
+      await expect.poll(() => show(owner, id), PATIENT).toMatchObject({ starts: 1 })
+      const urgent = await desk.submit([...options, '--preempt'], 'true')
+      await expect
+        .poll(() => show(desk, urgent), PATIENT)
+        .toMatchObject({ state: 'queued', reason: expect.any(String) })
+      if (worker === 'desk')
+        await expect.poll(() => desk.cli(['explain', urgent]), PATIENT).toMatch(/finds\s+no\s+task/)
+      writeFileSync(`${folder}.go`, '')
+      await desk.cli(['wait', urgent])
+      await owner.cli(['wait', id])
+      expect(await show(owner, id)).toMatchObject({ state: 'completed', starts: 1 })
+    })
     return
   }
 
