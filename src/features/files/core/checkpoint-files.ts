@@ -11,6 +11,7 @@ import {
   isOccasionalPath,
   isTemporaryPath,
   seriesOf,
+  stepOf,
   withoutNumbers,
 } from './checkpoint-names.ts'
 import { nameOf, parentOf } from './entry.ts'
@@ -120,6 +121,8 @@ interface Candidate extends CheckpointFile {
   readonly isMetadata: boolean
   /** The file is open as a part of a save. */
   readonly isUnderWay: boolean
+  /** The command has closed this new file and gone on, as from a sample to its model. Such files vary in size. */
+  isLeft: boolean
 }
 
 type State = 'complete' | 'unproven' | 'incomplete'
@@ -226,6 +229,7 @@ const slackOf = (bytes: number): number => Math.max(bytes * ARCHIVE_SLACK.share,
 /** Whether the content or the size of a file shows that its save has not ended. */
 function isTorn(file: Candidate): boolean {
   const { path, size, history, earlier, isMetadata } = file
+  if (file.isLeft) return file.form() === 'cut'
   const expected = history.skipped?.size ?? earlier?.size
   if (size === 0) return expected === undefined ? !isMarkerPath(path) && !isSettled(file) : expected > 0
   const form = file.form()
@@ -240,7 +244,7 @@ function isProven(file: Candidate, end: CheckpointMoment): boolean {
   const moment = end === 'handled' && file.isBeforeSignal ? 'exited' : end
   const { size, ino, history, earlier, hasSuccessor, isMetadata, wasOpen } = file
   if (moment === 'lost') return size === 0
-  if (size === 0 || isMetadata || file.form() === 'whole') return true
+  if (size === 0 || isMetadata || file.isLeft || file.form() === 'whole') return true
   const isInPlace = ino === (history.skipped ?? history.complete)?.ino
   const expected = history.skipped?.size ?? earlier?.size
   if (file.form() === 'terminated') {
@@ -298,6 +302,19 @@ const indexNewest = (all: readonly Reference[], keyOf: (path: string) => string)
 /** A file has the same role as the file of its name in the folder of another save. */
 const roleOf = (path: string): string => `${seriesOf(parentOf(path))}/${nameOf(path)}`
 
+const isNewAndClosed = ({ wasOpen }: CheckpointFile, { complete, skipped }: CheckpointHistory): boolean =>
+  !wasOpen && complete === undefined && skipped === undefined
+
+/** Whether one file was begun after another had its last write. Shards, and the files of two members, are written side by side. */
+function follows(one: Candidate, other: Candidate): boolean {
+  const { bornMs = one.mtimeMs, ino, history } = one
+  const isInPlace = ino === (history.skipped ?? history.complete)?.ino
+  return (
+    (isInPlace || bornMs >= other.mtimeMs) &&
+    withoutNumbers(nameOf(one.path)) !== withoutNumbers(nameOf(other.path))
+  )
+}
+
 /** The new versions, each with the save before it. */
 class Saves {
   readonly candidates: readonly Candidate[]
@@ -329,7 +346,11 @@ class Saves {
       const isMetadata = size > 0 && Math.max(size, earlier?.size ?? 0) * METADATA_RATIO <= largest
       const history = histories.get(path) ?? {}
       const isUnderWay = file.wasOpen === true && !isKeptOpen(file, history, closed)
-      const candidate = { ...file, history, earlier, hasSuccessor, isMetadata, isUnderWay }
+      // A handler's save relies on all that the command had closed before the signal.
+      const isLeft =
+        isNewAndClosed(file, history) &&
+        (hasSuccessor || (moment === 'handled' && file.isBeforeSignal === true))
+      const candidate = { ...file, history, earlier, hasSuccessor, isMetadata, isUnderWay, isLeft }
       // A command may end within seconds of the save before, which no poll has judged yet.
       if (hasSuccessor && moment !== 'running' && moment !== 'lost' && !isTorn(candidate)) {
         superseded.push(file)
@@ -347,7 +368,17 @@ class Saves {
 
   /** Judges each file by itself, and then with the other files of its folder: a save counts only as a whole. */
   judge(): Map<string, State> {
-    const states = new Map(this.candidates.map((file) => [file.path, this.judgeAlone(file)]))
+    const states = new Map<string, State>()
+    // From the newest to the oldest, because a complete save would never make the files before it again.
+    let later: Candidate[] = []
+    for (const file of this.candidates.toReversed()) {
+      file.isLeft ||= isNewAndClosed(file, file.history) && later.some((one) => follows(one, file))
+      states.set(file.path, this.judgeAlone(file))
+      // After an exception, `finally` may still write metadata.
+      const isSave =
+        file.size > 0 && !isTemporaryPath(file.path) && !(file.isMetadata && this.moment === 'exited')
+      if (isSave && states.get(file.path) === 'complete') later = [...later.slice(0, 1), file]
+    }
     for (const [folder, files] of Map.groupBy(this.candidates, ({ path }) => parentOf(path))) {
       const isFailed = ({ path }: Candidate): boolean =>
         states.get(path) === 'incomplete' && !isTemporaryPath(path)
@@ -361,6 +392,16 @@ class Saves {
       for (const { path } of this.listUnfetched(folder, files.filter(isFailed)))
         states.set(path, 'incomplete')
     }
+    // Such metadata would claim a sample in another folder that is left out.
+    const at = this.candidates.findLastIndex(({ isMetadata }) => !isMetadata)
+    const [last, ...notes] = this.moment === 'exited' && at >= 0 ? this.candidates.slice(at) : []
+    if (
+      last &&
+      states.get(last.path) === 'incomplete' &&
+      isNumberedPath(last.path) &&
+      !isTemporaryPath(last.path)
+    )
+      for (const { path } of notes) states.set(path, 'incomplete')
     return states
   }
 
@@ -418,9 +459,10 @@ class Saves {
     const isAwaited = ({ path, earlier, now, isMetadata }: Candidate): boolean =>
       isOfLastSave(earlier) && !isOccasionalPath(path) && !(now && isMetadata)
     const awaited = failed.filter(isAwaited)
-    // `epoch-4.pt` does not wait for `epoch-5.pt`.
+    // `epoch-4.pt` waits neither for `epoch-5.pt` nor for `sample-5.png`.
     const waitsFor = (file: Candidate, { path, earlier }: Candidate): boolean =>
       !(isStepInSeries(file) && seriesOf(path) === seriesOf(file.path)) &&
+      !((stepOf(file.path) ?? Number.POSITIVE_INFINITY) < (stepOf(path) ?? 0)) &&
       (path === earlier?.path || needs(file, earlier))
     return saved.filter(
       (file) => lacking.some((one) => needs(file, one)) || awaited.some((one) => waitsFor(file, one)),

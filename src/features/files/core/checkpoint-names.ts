@@ -31,9 +31,13 @@ export const isOccasionalPath = (path: string): boolean => OCCASIONAL.test(nameO
 /** Successive checkpoints such as `epoch-3.pt` and `epoch-4.pt` have the same series. */
 export const seriesOf = (path: string): string => path.replace(NUMBER, (_, kept?: string) => kept ?? '0')
 
-/** Whether the name has a number that may count the saves. */
-export const isNumberedPath = (path: string): boolean =>
-  Array.from(nameOf(path).matchAll(NUMBER)).some(([, kept]) => kept === undefined)
+/** The first number in the name that may count the saves. */
+export function stepOf(path: string): number | undefined {
+  const found = Array.from(nameOf(path).matchAll(NUMBER)).find(([, kept]) => kept === undefined)
+  return found && Number(found[0])
+}
+
+export const isNumberedPath = (path: string): boolean => stepOf(path) !== undefined
 
 /** The shards of one checkpoint have the same path without their numbers. */
 export const withoutNumbers = (path: string): string => path.replace(/\d+/g, '0')

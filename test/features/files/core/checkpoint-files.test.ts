@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { LIMITS } from '../../../../src/base/index.ts'
+import { LIMITS, Random } from '../../../../src/base/index.ts'
 import {
   type CheckpointFile,
   type CheckpointForm,
@@ -358,4 +358,39 @@ test('a running command: a file waits for the rest of its save, but not for the 
       .poll(1000)
       .at('running'),
   ).toBe('-a.log -e3')
+})
+
+/** Each step writes samples of any size, and then the state from which the command would go on. */
+function trainWithSamples(random: Random) {
+  const pick = (all: number[]) => all[random.integer(0, all.length - 1)] as number
+  const training = new Training()
+  const names = ['sample-N.png', 'eN.txt', 'images/N.png', 'eN.json'].filter(() => random.integer(0, 1) === 1)
+  const [scale, stateBytes] = [pick([10, 1e5]), pick([2, 5000, 1e7])]
+  const state = { size: stateBytes, isNew: true, form: stateBytes > 5000 ? 'terminated' : 'whole' } as const
+  const [steps, pauseMs] = [random.integer(1, 12), pick([1000, 4000, 30_000])]
+  const step = (at: number, more: object) => {
+    for (const name of names) {
+      const form = name.endsWith('.json') ? 'whole' : undefined
+      training.write({
+        [name.replace('N', `${at}`)]: { size: random.integer(scale, 2 * scale), form, ...more },
+      })
+    }
+  }
+  for (let at = 1; at < steps; at++) {
+    step(at, { isBeforeSignal: true })
+    training.write({ last: { ...state, isBeforeSignal: true } }).poll(pauseMs)
+  }
+  step(steps, { isBeforeSignal: true })
+  return training.write({ last: state })
+}
+
+test('a save counts only with all the samples before it, and that of a handler always counts', () => {
+  for (let seed = 1; seed <= 500; seed++) {
+    const training = trainWithSamples(new Random(seed))
+    expect(training.at('handled'), `seed ${seed}`).toBe('')
+    for (const moment of ['killed', 'exited', 'running'] as const) {
+      const verdict = training.at(moment, moment === 'running' ? LIMITS.checkpointSettledMs : 0)
+      if (verdict.includes('-')) expect(verdict, `seed ${seed}, ${moment}`).toContain('-last')
+    }
+  }
 })
