@@ -123,8 +123,8 @@ export class ResultTransfers {
     const attempt = record.attempt?.started ? record.attempt : (record.earlier?.at(-1) ?? record.attempt)
     if (below === undefined || attempt === undefined) return undefined
     await catchUp(record)
-    // A retry needs the log as well. Results that the worker has reported bring it themselves.
-    const withOthers = record.outcome?.files === undefined
+    // A command that goes on from these checkpoints needs its log as well. After any other end, the results bring it.
+    const withOthers = record.outcome?.files === undefined || record.outcome.cause === 'cancelled'
     const home = await client
       .call('placeCheckpoints', { ...originOf(record, attempt), below, withOthers })
       .catch(unlessForgotten)
