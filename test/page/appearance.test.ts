@@ -263,6 +263,7 @@ test('memory is flat after 50,000 updates, in each of which a task comes and one
   }
   const before = await usedAfter(2000)
   const after = await usedAfter(50_000)
-  expect(after.usedSize - before.usedSize).toBeLessThan(1024 * 1024)
+  // Optimised code adds about 1 MiB, and one leaked task for each update would add more than 5.
+  expect(after.usedSize - before.usedSize).toBeLessThan(2 * 1024 * 1024)
   expect(after.nodes - before.nodes).toBeLessThan(1000)
 })

@@ -54,8 +54,10 @@ test('3 machines: problems and machines come first, each once and with buttons',
     expect(await wrong.locator('code').count()).toBe(0)
     for (const name of ['Recap', 'Ended'])
       expect(await region(page, name).innerText()).not.toMatch(/backup|app.py/)
-    const last = await region(page, 'Machines').getByRole('link').last().boundingBox()
-    expect.soft(last && last.y + last.height).toBeLessThan(height)
+    const last = region(page, 'Machines').getByRole('link').last()
+    await expect
+      .poll(() => last.boundingBox().then((box) => box && box.y + box.height), { timeout: 60_000 })
+      .toBeLessThan(height)
 
     await page.evaluate(`location.hash = 'compare=${runs.join()}'`)
     await shows(region(page, 'Difference'), /SEED: set -> another value.*\n\+for step.*<b>bold<\/b>/s)
