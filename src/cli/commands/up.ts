@@ -35,8 +35,8 @@ export function addUpCommand(cli: Cli, program: Command): void {
       'On a new machine, the command asks three questions and installs the service; scripts use --join or --new instead, and the settings that they give are kept in populi.toml. With the same mesh, they can be repeated. On a machine that is set up, the command starts the installed service if it is typed on a terminal, and keeps --on, --peer-address, --groups and --fleet-role in populi.toml. With other flags, without a terminal or without a service, the node runs in the foreground. A setting is taken from the flags, then from the environment, then from populi.toml in the data directory. While the node runs, --on allows a further network and --peer-address names an address of another machine; both count at once and are kept. The log is written to standard error as JSON lines. SIGINT, SIGTERM and SIGHUP stop the node in good order. With --json, the node prints one line when it is ready: {"event":"ready", …} with the fields of `populi status --json`.',
     examples: [
       'populi up',
-      'populi up --join "tiger maple canoe" --lend',
-      'ssh desk populi invite | populi up --join - --lend',
+      'populi up --join "tiger maple canoe" --on eth0 --lend',
+      'ssh desk populi invite | populi up --join - --on wg0 --lend',
       'populi up --on enp3s0 --on wg0',
       'populi up --peer-address desk=100.64.0.1',
     ],
