@@ -88,8 +88,8 @@ test('lines that another task appends meanwhile are kept beside those of a task 
   expect((await finish(user, task)).files['loss.csv']).toBe('epoch\nother\n1\n2\n3\n')
 })
 
-test('through a keeper, a task that yields takes along what it wrote after its last save', async () => {
-  const { world, user, task, later } = await train('a keeper', { on: undefined })
+test('a task that yields takes along what it wrote after its last save', async () => {
+  const { world, user, task, later } = await train('submit', MOVES)
   const [command] = world.commands as [Command]
   append(command, 'loss.csv', 'flushed')
   world.mesh.get('desk').node.worker.yieldDevices(command.spec.executionId)
@@ -121,4 +121,34 @@ test.for(VIAS)('%s: a retry of a task that was given up with its machine has its
   await world.time.run(20_000)
   await user.type('cancel', () => user.client.cancel(task.taskId, { force: true }))
   expect((await finish(user, task)).files).toMatchObject({ 'ck/epoch': '2', 'loss.csv': 'epoch\n1\n2\n' })
+})
+
+test.for(VIAS)(
+  '%s: a cancel brings the log with the checkpoint, and `--get` does not repeat its lines',
+  async (via) => {
+    const { world, user, task } = await train(via, {})
+    await user.cancel(task)
+    const saved = { 'ck/epoch': '2', 'loss.csv': 'epoch\n1\n2\n' }
+    expect((await finish(user, task)).files).toMatchObject(saved)
+    await user.type('get', () => user.client.results(task.taskId, { does: 'get' }))
+    await world.time.run(10_000)
+    expect(Object.fromEntries(user.readFolder())).toEqual({
+      ...saved,
+      'samples/1.bin': '\x001',
+      'samples/2.bin': '\x002',
+    })
+  },
+)
+
+test('an array whose keeper is off is a problem on the machine where it was submitted', async () => {
+  const { world } = await train('a keeper', { array: { indices: [[1, 3]], atOnce: 1 } } as Options)
+  const listProblems = () =>
+    world.mesh
+      .get('notebook')
+      .node.hooks.all('problems')
+      .flatMap((list) => list({} as never))
+  expect(listProblems()).toEqual([])
+  world.crash('nas', FOR_EVER_MS)
+  await world.time.run(60_000)
+  expect(listProblems()).toMatchObject([{ fault: expect.stringContaining('nothing of train can start') }])
 })

@@ -46,6 +46,12 @@ export const CROSS_MACHINE_TASK_ERRORS = {
     5,
     'keep this machine on until `populi tasks` no longer says "is being handed over"',
   ),
+  'keeper.away': entry(
+    'nothing of {tasks} can start, because the keeper {node} is off or out of reach',
+    503,
+    5,
+    'start {node}; if it is gone for good, `populi cancel --force ID` gives a task up, and `populi retry ID` submits it again',
+  ),
   'keeper.withdrawn': entry('task {taskId} was cancelled before its keeper had it', 409, 4, 'nothing to do'),
   'task.only_history': entry(
     'task {taskId} has ended, and only its short record is kept',

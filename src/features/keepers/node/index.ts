@@ -1,4 +1,4 @@
-import { CodedError, type PeerId, present, type UnixMs } from '../../../base/index.ts'
+import { CodedError, formatFirstFew, type PeerId, present, type UnixMs } from '../../../base/index.ts'
 import { findNewWorkBlocker } from '../../../membership/index.ts'
 import { buildWarning } from '../../../node/control/index.ts'
 import type { FeatureParts, Host } from '../../../node/index.ts'
@@ -53,7 +53,11 @@ export function create(host: Host): FeatureParts<Record<never, never>, KeepersSe
     handedTasks: () => parts?.handOvers.all().flatMap((entry) => parts?.handOvers.viewOf(entry) ?? []) ?? [],
     problems: () => {
       const entries = parts?.handOvers.all() ?? []
-      return [...pendingWarnings(entries), ...outdatedSecretWarnings(host, entries)].map(buildWarning)
+      return [
+        ...pendingWarnings(entries),
+        ...absentKeeperWarnings(host, entries),
+        ...outdatedSecretWarnings(host, entries),
+      ].map(buildWarning)
     },
     onSecretChanged: async (name) => parts?.handOvers.onSecretChanged(name),
     answerForTask: (...asked) => parts?.handedTasks.answer(...asked),
@@ -66,6 +70,28 @@ function pendingWarnings(entries: readonly HandOverRecord[]): readonly string[] 
     ([node, [first, ...more]]) => {
       const tasks = more.length === 0 ? `task ${first?.taskId} has` : `${more.length + 1} tasks have`
       const { message, hint } = new CodedError('keeper.pending', { tasks, node })
+      return `${message}; ${hint}`
+    },
+  )
+}
+
+/** A machine that reaches no other cannot tell whether a keeper is off. */
+function absentKeeperWarnings(
+  { node: { membership } }: Host,
+  entries: readonly HandOverRecord[],
+): readonly string[] {
+  if (!membership.members().some(({ self, status }) => !self && status === 'alive')) return []
+  const isStalled = ({ state, keeper, task, isCancelPending }: HandOverRecord): boolean =>
+    state === 'kept' &&
+    !isCancelPending &&
+    task.endedUnixMs === undefined &&
+    (task.state === 'queued' || task.array !== undefined) &&
+    ['dead', 'left'].includes(membership.member(keeper.peer)?.status ?? '')
+  return Array.from(
+    Map.groupBy(entries.filter(isStalled), ({ keeper }) => keeper.name),
+    ([node, all]) => {
+      const names = all.map(({ task }) => task.name ?? `task ${task.taskId}`)
+      const { message, hint } = new CodedError('keeper.away', { tasks: formatFirstFew(names), node })
       return `${message}; ${hint}`
     },
   )

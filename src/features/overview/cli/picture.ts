@@ -113,7 +113,9 @@ function meshRows(what: TopScreenData, filter: string, { columns }: Display): re
   return [
     text('bold', 'MACHINES'),
     ...machineRows(machines),
-    ...(view.tasks.length === 0 ? [text('dim', 'Nothing runs and nothing waits.')] : []),
+    ...(view.tasks.length + view.banners.length === 0
+      ? [text('dim', 'Nothing runs and nothing waits.')]
+      : []),
     ...(running.length === 0 ? [] : [text('bold', 'RUNNING')]),
     ...running.map((task) => marked(taskSelectionKey(task), renderTaskRow(task, view, time))),
     ...(waiting.length === 0 ? [] : [text('bold', 'WAITING, AND WHY')]),
