@@ -49,7 +49,7 @@ async function train(via: (typeof VIAS)[number], options: Options, first = (_: C
   }
   const task = await user.submit('train', program, {
     ...options,
-    folder: { checkpoint: 'ck', deletes: true },
+    folder: { checkpoint: 'ck', deletes: true, ...options.folder },
   })
   await world.until('the command runs', () => world.commands.length > 0)
   await world.time.run(2 * EPOCH_MS)
@@ -152,3 +152,24 @@ test('an array whose keeper is off is a problem on the machine where it was subm
   await world.time.run(60_000)
   expect(listProblems()).toMatchObject([{ fault: expect.stringContaining('nothing of train can start') }])
 })
+
+test('a log among the checkpoints that never rests moves too', async () => {
+  const { world, user, task } = await train('submit', MOVES, (command) => {
+    for (let ms = 0; ms < 2 * EPOCH_MS; ms += 1000)
+      command.after(ms, () => append(command, 'ck/steps.csv', `${ms}`))
+  })
+  world.crash('desk', FOR_EVER_MS)
+  expect((await finish(user, task)).files['ck/steps.csv']).toMatch(
+    new RegExp(`^0\n1000\n.*\n${EPOCH_MS}\n`, 's'),
+  )
+})
+
+test.for(['is lost', 'is cancelled'])(
+  'a task whose --checkpoint is one file, and that %s, keeps it',
+  async (end) => {
+    const { world, user, task } = await train('submit', { ...MOVES, folder: { checkpoint: 'ck/epoch' } })
+    if (end === 'is lost') world.crash('desk', FOR_EVER_MS)
+    else await user.cancel(task)
+    expect((await finish(user, task)).files).toMatchObject(end === 'is lost' ? RESUMED : { 'ck/epoch': '2' })
+  },
+)

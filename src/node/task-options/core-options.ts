@@ -161,7 +161,7 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
   },
   {
     flag: '--checkpoint <folder>',
-    help: 'the command keeps its checkpoints in this folder: they are downloaded while it runs, and if its machine is lost, the next one begins with them; includes --files',
+    help: 'the command keeps its checkpoints in this folder or file: they are downloaded while it runs, and if its machine is lost, the next one begins with them; includes --files',
     field: 'folder.checkpoint',
     entries: BATCH_AND_SHELL,
     isDerived: true,

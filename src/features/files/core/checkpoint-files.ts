@@ -15,6 +15,7 @@ import {
   withoutNumbers,
 } from './checkpoint-names.ts'
 import { nameOf, parentOf } from './entry.ts'
+import { groupOf } from './file-types.ts'
 
 /** The files of one save are finished within this time of each other. */
 const SAVE_SPAN_MS = 60_000
@@ -26,6 +27,8 @@ const WRITTEN_BYTES_PER_MS = 10_000
 const ARCHIVE_SLACK = { share: 0.01, bytes: 256 }
 /** A file that a running command has closed and left alone is doubted only if it has lost more than this share. */
 const SETTLED_SLACK = 0.1
+/** A note of this size, such as the best score, is written in one call. */
+const ONE_WRITE_BYTES_MAX = 64
 /** A file this many times smaller than the largest one is metadata, which a program writes in one call. */
 export const METADATA_RATIO = 100
 
@@ -121,7 +124,7 @@ interface Candidate extends CheckpointFile {
   readonly isMetadata: boolean
   /** The file is open as a part of a save. */
   readonly isUnderWay: boolean
-  /** The command has closed this new file and gone on, as from a sample to its model. Such files vary in size. */
+  /** The command has closed this file and gone on, as from a sample to its model. Such files vary in size. */
   isLeft: boolean
 }
 
@@ -171,8 +174,10 @@ function judgeInside({ moment, gone, ...facts }: Omit<CheckpointFacts, 'below'>)
     { moment, histories, gone },
   )
   const states = saves.judge()
+  // A log or a database may stay open for the whole run.
+  const busy = new Set(files.filter((file) => file.now && !isIdle(file)).map(groupOf))
   for (const log of changed.filter(isLog))
-    states.set(log.path, moment !== 'running' || isSettled(log) ? 'complete' : 'incomplete')
+    states.set(log.path, busy.has(groupOf(log)) ? 'incomplete' : 'complete')
   const listAll = (state: State): string[] => [...states].flatMap(([path, is]) => (is === state ? path : []))
   const accepted = saves.candidates.filter(({ path }) => states.get(path) !== 'incomplete')
   const retained = listRetained(known, accepted, gone)
@@ -183,6 +188,7 @@ function judgeInside({ moment, gone, ...facts }: Omit<CheckpointFacts, 'below'>)
     histories.set(file.path, {
       complete: versionOf(file),
       isRewritten: histories.get(file.path)?.complete !== undefined,
+      ...(histories.get(file.path)?.isLog && { isLog: true }),
       ...(histories.get(file.path)?.stored && { stored: 'earlier' }),
     })
   const isWriting = (file: Candidate): boolean =>
@@ -200,8 +206,8 @@ const versionOf = ({ size, mtimeMs, ino }: Version): Version => ({ size, mtimeMs
 const isSame = (one: Version, other: Version | undefined): boolean =>
   one.size === other?.size && one.mtimeMs === other.mtimeMs
 
-const isSettled = ({ now }: CheckpointFile): boolean =>
-  now !== undefined && now.open === undefined && now.idleMs >= LIMITS.checkpointSettledMs
+const isIdle = ({ now }: CheckpointFile): boolean => (now?.idleMs ?? 0) >= LIMITS.checkpointSettledMs
+const isSettled = (file: CheckpointFile): boolean => isIdle(file) && file.now?.open === undefined
 
 /** A file that has kept changing for longer than any save is taken for a log. */
 const isBusy = ({ now }: CheckpointFile): boolean =>
@@ -372,7 +378,7 @@ class Saves {
     // From the newest to the oldest, because a complete save would never make the files before it again.
     let later: Candidate[] = []
     for (const file of this.candidates.toReversed()) {
-      file.isLeft ||= isNewAndClosed(file, file.history) && later.some((one) => follows(one, file))
+      file.isLeft ||= !file.wasOpen && later.some((one) => this.hasGoneOn(file, one))
       states.set(file.path, this.judgeAlone(file))
       // After an exception, `finally` may still write metadata.
       const isSave =
@@ -403,6 +409,17 @@ class Saves {
     )
       for (const { path } of notes) states.set(path, 'incomplete')
     return states
+  }
+
+  private hasGoneOn(from: Candidate, to: Candidate): boolean {
+    if (!follows(to, from)) return false
+    if (isNewAndClosed(from, from.history) || (from.size > 0 && from.size <= ONE_WRITE_BYTES_MAX)) return true
+    // A handler or `finally` may save after it has abandoned a rewrite.
+    const isRegular =
+      ['running', 'killed'].includes(this.moment) ||
+      to.isBeforeSignal ||
+      (to.earlier?.path !== to.path && to.earlier !== undefined)
+    return isRegular === true && from.size > 0 && !to.isMetadata
   }
 
   private judgeAlone(file: Candidate): State {
@@ -461,7 +478,7 @@ class Saves {
     const awaited = failed.filter(isAwaited)
     // `epoch-4.pt` waits neither for `epoch-5.pt` nor for `sample-5.png`.
     const waitsFor = (file: Candidate, { path, earlier }: Candidate): boolean =>
-      !(isStepInSeries(file) && seriesOf(path) === seriesOf(file.path)) &&
+      !(isStepInSeries(file) && stepOf(path) !== stepOf(file.path)) &&
       !((stepOf(file.path) ?? Number.POSITIVE_INFINITY) < (stepOf(path) ?? 0)) &&
       (path === earlier?.path || needs(file, earlier))
     return saved.filter(

@@ -11,6 +11,9 @@ export const JOURNAL_SUFFIXES = [WAL_SUFFIX, '-journal']
 export const findDatabaseOfJournal = (path: string): string | undefined =>
   /^(.+)-(wal|shm|journal)$/s.exec(path)?.[1]
 
+/** A database travels only together with its journals. */
+export const groupOf = ({ path }: { readonly path: string }): string => findDatabaseOfJournal(path) ?? path
+
 export const isJournalOfResult = (path: string, results: ReadonlyMap<string, Entry>): boolean =>
   results.get(findDatabaseOfJournal(path) ?? '')?.kind === 'file'
 

@@ -83,6 +83,7 @@ export {
 } from './entry.ts'
 export {
   findDatabaseOfJournal,
+  groupOf,
   isCode,
   isConfigOrGitFileName,
   isHarmlessConfigResult,
@@ -143,7 +144,7 @@ export {
   toPortableFileName,
 } from './names.ts'
 export { nextOrder, retryOrder, submittedAtMs } from './order.ts'
-export { groupOf, splitOtherFiles } from './other-files.ts'
+export { splitOtherFiles } from './other-files.ts'
 export {
   findOutsideRefusal,
   type OutsideLimits,

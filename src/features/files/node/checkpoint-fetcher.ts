@@ -118,7 +118,9 @@ export class CheckpointFetcher {
     if (!movesOtherFiles(record) || (peer === transport.self && save.startsWith(RUNNING_SAVE))) return false
     try {
       const { from } = await requestFileTree(this.init, peer, tree)
-      await client.call('syncOtherFiles', { task, from }).finally(() => releaseFiles(this.init, peer, tree))
+      await client
+        .call('syncOtherFiles', { task, below: saves.below, from })
+        .finally(() => releaseFiles(this.init, peer, tree))
       this.fetchedSaves.set(task, key)
       return true
     } catch (thrown) {

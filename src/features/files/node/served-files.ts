@@ -2,7 +2,7 @@
 
 import { join } from 'node:path'
 import { CodedError, type PeerId, type TaskId, taskId, toCodedError } from '../../../base/index.ts'
-import { isFinal, type TaskRecord } from '../../../task/index.ts'
+import { isFinal, type TaskRecord, uploadedFolderOf } from '../../../task/index.ts'
 import { isOfAllAttempts } from '../core/index.ts'
 import type { FileTreeDescriptor, ServedTreeAccess } from '../process/index.ts'
 import type { FilesContext } from './context.ts'
@@ -58,6 +58,12 @@ export function serveFiles(init: ServedFilesInit): void {
   }
   const describe = (tree: TaskTree, from: PeerId): FileTreeDescriptor => {
     if (tree.kind === 'checkpoint') return checkpointTree(tree)
+    if (tree.kind === 'checkpoints' && tree.others)
+      return {
+        kind: 'others',
+        task: tree.task,
+        below: uploadedFolderOf(findRecord(tree.task).work)?.checkpoint ?? '',
+      }
     if (tree.kind !== 'ahead') return plain(tree, from)
     const { folder, partOf = folder?.snapshot } = findRecord(tree.task)
     return { kind: 'sent', task: tree.task, partOf, reader: `${from} ahead` }

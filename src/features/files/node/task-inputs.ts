@@ -114,7 +114,9 @@ export class TaskInputs {
     const continues = checkpoint !== undefined || (wasTaskEntered(record) && !isServer)
     const isHere = continues && shared === undefined && last?.peer === worker && last.home === undefined
     const stored =
-      !isHere && movesOtherFiles(record) ? await client.call('describeOtherFiles', { task }) : null
+      !isHere && movesOtherFiles(record)
+        ? await client.call('describeOtherFiles', { task, below: checkpoint ?? '' })
+        : null
     const isTaken = stored !== null && !node.features.lacks(worker, 'other_files')
     const isWhole =
       isHere || (stored?.isCurrent === true && stored.withheld.length === 0 && (isTaken || !stored.hasAny))

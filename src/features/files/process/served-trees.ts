@@ -5,7 +5,7 @@ import { buildVersionTree } from './datasets/dataset-copies.ts'
 import { isAmongHardLinks } from './datasets/installed-datasets.ts'
 import { buildDatasetTree } from './datasets/source.ts'
 import type { FilesParts } from './parts.ts'
-import { RUNNING_SAVE, type ServedTreeAccess } from './protocol.ts'
+import type { ServedTreeAccess } from './protocol.ts'
 import { setDamagedCheckpointsAside } from './released/checkpoints.ts'
 import { nextPendingResultTree } from './store/keeper-store.ts'
 import { buildTreeFromPath, confinedPathTree } from './transfer/path-tree.ts'
@@ -32,8 +32,10 @@ export type FileTreeDescriptor =
   | ({ kind: 'live' } & LiveSelection)
   /** The complete checkpoint files in the subfolder `below` of a running or finished execution, or its `others`. */
   | { kind: 'complete'; execution: string; below: string; others?: true | undefined }
-  /** The checkpoints that this node has downloaded for a task that it submitted, or the `others` that belong to them. */
-  | { kind: 'checkpoints'; task: string; others?: true | undefined }
+  /** The checkpoints that this node has downloaded for a task that it submitted. */
+  | { kind: 'checkpoints'; task: string }
+  /** The other files that belong to those. */
+  | { kind: 'others'; task: string; below: string }
   /** The results in a keeper's copy that the owner of the folder does not have yet. */
   | { kind: 'gathered'; copy: string }
   | { kind: 'dataset'; path: string; reader: string }
@@ -54,7 +56,9 @@ export class ServedTrees {
   }
 
   /** Starts serving a tree, unless it is served already. `notices` are about a task's input folder, and `save` is about checkpoints. */
-  async serve(tree: FileTreeDescriptor): Promise<ServedTreeAccess & { notices?: Notice[]; save?: string }> {
+  async serve(
+    tree: FileTreeDescriptor,
+  ): Promise<ServedTreeAccess & { notices?: Notice[]; save?: string | undefined }> {
     // Otherwise a power cut could leave the worker with an older checkpoint than its submitter has.
     const isSave = tree.kind === 'complete' && !tree.others
     if (isSave) await this.parts.workerCopies.saveCheckpoints(tree)
@@ -62,14 +66,7 @@ export class ServedTrees {
     const served = { ...(tree.kind === 'sent' && this.updateInputs(tree)), ...(await this.offer(tree)) }
     // The request has acknowledged a result, which the owner's next snapshot will include.
     if (tree.kind === 'pending') await sync()
-    return { ...served, ...(isSave && this.identifySave(tree)) }
-  }
-
-  /** The id changes with each save, and when the command ends. There is none before the first save. */
-  private identifySave(tree: Extract<FileTreeDescriptor, { kind: 'complete' }>): { save?: string } {
-    const { entries = [], about, hash } = this.listings.get(nameTree(tree)) ?? {}
-    const state = this.parts.copies.of(tree.execution) ? RUNNING_SAVE : 'ended'
-    return entries.length > 0 || about?.withheld?.length ? { save: `${state} ${hash}` } : {}
+    return { ...served, ...(isSave && { save: this.listings.get(nameTree(tree))?.about.save }) }
   }
 
   async stopServing({ id }: { readonly id: string }): Promise<void> {
@@ -128,7 +125,9 @@ export class ServedTrees {
           ? copyTrees.otherFilesTree(tree.execution, tree.below)
           : copyTrees.checkpointTree(tree.execution, tree.below)
       case 'checkpoints':
-        return tree.others ? checkpoints.otherFilesTree(tree.task) : checkpoints.tree(tree.task)
+        return checkpoints.tree(tree.task)
+      case 'others':
+        return checkpoints.otherFilesTree(tree)
       case 'pending':
         return nextPendingResultTree(store, tree.copy, tree.after)
       case 'gathered':

@@ -321,7 +321,7 @@ test('after a power cut, only what was synced is complete, whatever its format s
 })
 
 test('a running command: a doubt holds a closed file back only until its next save, or for ten minutes', () => {
-  for (const files of [{ a: 100 }, { a: 50, b: 100 }]) {
+  for (const files of [{ a: 100 }, { b: 100, a: 50 }]) {
     const doubted = () => saved({ a: 100, b: 100 }).write(files).poll()
     expect(doubted().at('running')).toContain('-a')
     expect(doubted().at('running', LIMITS.checkpointWriteMsMax)).toBe('')
@@ -364,7 +364,9 @@ test('a running command: a file waits for the rest of its save, but not for the 
 function trainWithSamples(random: Random) {
   const pick = (all: number[]) => all[random.integer(0, all.length - 1)] as number
   const training = new Training()
-  const names = ['sample-N.png', 'eN.txt', 'images/N.png', 'eN.json'].filter(() => random.integer(0, 1) === 1)
+  const names = ['sample-N.png', 'eN.txt', 'images/N.png', 'eN.json', 'score.txt'].filter(
+    () => random.integer(0, 1) === 1,
+  )
   const [scale, stateBytes] = [pick([10, 1e5]), pick([2, 5000, 1e7])]
   const state = { size: stateBytes, isNew: true, form: stateBytes > 5000 ? 'terminated' : 'whole' } as const
   const [steps, pauseMs] = [random.integer(1, 12), pick([1000, 4000, 30_000])]
@@ -372,7 +374,11 @@ function trainWithSamples(random: Random) {
     for (const name of names) {
       const form = name.endsWith('.json') ? 'whole' : undefined
       training.write({
-        [name.replace('N', `${at}`)]: { size: random.integer(scale, 2 * scale), form, ...more },
+        [name.replace('N', `${at}`)]: {
+          size: name === 'score.txt' ? random.integer(3, 9) : random.integer(scale, 2 * scale),
+          form,
+          ...more,
+        },
       })
     }
   }
@@ -393,4 +399,18 @@ test('a save counts only with all the samples before it, and that of a handler a
       if (verdict.includes('-')) expect(verdict, `seed ${seed}, ${moment}`).toContain('-last')
     }
   }
+})
+
+test('a best model in an unknown format counts once the next checkpoint has followed it', () => {
+  const training = saved({ best: 5000, 'step-1/model': zip(9000) }).write({
+    best: 4000,
+    'step-2/model': zip(9000),
+  })
+  expect([training.at('killed'), training.at('exited')]).toEqual(['', ''])
+})
+
+test('a running command: a log or database that stays open counts when it rests, and only with its journal', () => {
+  const training = first({ 'a.csv': open(10), 'm.db': open(10), 'm.db-wal': open(10) })
+  expect(training.at('running', LIMITS.checkpointSettledMs)).toBe('')
+  expect(training.write({ 'm.db-wal': open(20) }).at('running')).toBe('-m.db -m.db-wal')
 })

@@ -8,10 +8,12 @@ import {
   hasResultsInPlace,
   indexByPath,
   inWalkOrder,
+  isFile,
   withAncestors,
 } from '../../core/index.ts'
 import { listAddedSoFar, locateLeftFile } from '../datasets/installed-datasets.ts'
 import { statIfExists } from '../disk.ts'
+import { RUNNING_SAVE } from '../protocol.ts'
 import { judgeCheckpointsByAge } from '../released/checkpoints.ts'
 import { buildCheckpointTree } from '../store/checkpoints.ts'
 import { ServedTree, type Tolerance } from '../transfer/served-tree.ts'
@@ -158,12 +160,12 @@ export class CopyTrees {
       const { incomplete, retained } = held.checkpoints ?? judgeCheckpointsByAge(held, below)
       // The submitter keeps its own version of a damaged file too.
       const writing = [...incomplete, ...damaged]
-      return buildCheckpointTree(held, below, { incomplete: writing, writing, retained })
+      return buildCheckpointTree(held, below, { incomplete: writing, writing, retained }, 'ended')
     }
     const copy = this.getIntact(execution)
     const { entries, verdict, ...changes } = this.baselines.pollCheckpoints(copy, below, true)
     const known = this.baselines.withKnownModes(copy, [...entries])
-    return buildCheckpointTree({ ...changes, entries: known }, below, verdict)
+    return buildCheckpointTree({ ...changes, entries: known }, below, verdict, RUNNING_SAVE)
   }
 
   /** Returns the files that an execution has written outside `below`. @throws CodedError `files.forgotten`, `files.uncollected` */
@@ -171,15 +173,16 @@ export class CopyTrees {
     if (this.copies.of(execution) === undefined) {
       const held = this.held.get(execution)
       if (held.about === undefined) throw new CodedError('files.forgotten', { id: execution })
-      return buildOtherFilesTree(held, below, findDamagedResults(held))
+      const unusable = [...findDamagedResults(held), ...(held.checkpoints?.incomplete ?? [])]
+      return buildOtherFilesTree(held, below, { isRunning: false, unusable })
     }
     const copy = this.getIntact(execution)
     const { before, about } = this.baselines.read(copy, this.baselines.indexOf(copy).focus())
     const baseline = { ...before, addedToDatasets: listAddedSoFar(copy) }
-    return buildOtherFilesTree(
-      { ...this.baselines.listChanges(copy, baseline), folder: copy.folder, about },
-      below,
-    )
+    const changes = { ...this.baselines.listChanges(copy, baseline), folder: copy.folder, about }
+    const isOneFile = changes.entries.some((entry) => isFile(entry) && entry.path === below)
+    const unusable = isOneFile ? this.baselines.pollCheckpoints(copy, below, false).verdict.incomplete : []
+    return buildOtherFilesTree(changes, below, { isRunning: true, unusable })
   }
 
   /** Resolves a path of an execution to its location in the folder copy or the stored results. @throws CodedError `files.forgotten` */

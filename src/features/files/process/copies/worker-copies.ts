@@ -130,7 +130,7 @@ export class WorkerCopies {
         const files = held
           ? withoutDamaged(held, isUploaded)
           : { ...left, deleted: left.deleted.filter(isUploaded) }
-        await restoreOtherFiles(copy.folder, files, resumes.checkpoint)
+        await restoreOtherFiles(copy.folder, files, held && resumes.checkpoint)
         keepResumedFiles(copy, pathsOf(left.entries.filter(({ kind }) => kind !== 'folder')))
       }
       this.baselines.forgetSyncs(copy)

@@ -2,17 +2,14 @@
 import type { FilesParts } from '../parts.ts'
 import { downloadLiveFiles } from '../placing/live-files.ts'
 import { copyStoredResults, listReplacedResults, restoreDisplaced } from '../placing/stored-results.ts'
-import type { TransferSource } from '../protocol.ts'
 import { readReceipt } from '../store/receipts.ts'
-import type { FilesOperationContext } from '../transfer/transfer.ts'
 
 export const buildDownloadOperations = ({ store, downloads, checkpoints }: FilesParts) => ({
   downloadResults: downloads.downloadResults.bind(downloads),
   downloadPendingResult: downloads.downloadPending.bind(downloads),
   downloadLiveFiles: downloadLiveFiles.bind(null, downloads),
   syncCheckpoints: checkpoints.sync.bind(checkpoints),
-  syncOtherFiles: ({ task, from }: { task: string; from: TransferSource }, running: FilesOperationContext) =>
-    checkpoints.othersOf(task).sync(from, running),
+  syncOtherFiles: checkpoints.syncOthers.bind(checkpoints),
   describeOtherFiles: checkpoints.describeOthers.bind(checkpoints),
   placeCheckpoints: downloads.placeCheckpoints.bind(downloads),
   recordCopied: downloads.recordCopied.bind(downloads),

@@ -5,6 +5,7 @@ import { lstatSync, mkdirSync, renameSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import {
   abridgeReceipt,
+  CodedError,
   EMPTY_RECEIPT,
   isAtOrBelow,
   isOutsideEntry,
@@ -20,7 +21,7 @@ import {
   type Entry,
   encodeManifest,
   filterEntries,
-  findDatabaseOfJournal,
+  groupOf,
   INCOMPLETE_FOLDER_NAME,
   indexByPath,
   isFile,
@@ -199,10 +200,12 @@ export class Downloads {
   ): Promise<Receipt> {
     const staging = this.openStaging(request.folder, `${request.task}-small`)
     const choose = ({ placed: { entries } }: SourceTreeInfo): Entry[] => {
-      const keyOf = ({ path }: Entry): string => findDatabaseOfJournal(path) ?? path
-      const groups = [...Map.groupBy(entries, keyOf)].map(([key, all]) => ({ key, size: sizeOf(all).bytes }))
+      const groups = [...Map.groupBy(entries, groupOf)].map(([key, all]) => ({
+        key,
+        size: sizeOf(all).bytes,
+      }))
       const chosen = new Set(Array.from(pickSmallestWithinBudget(groups, bytesMax), ({ key }) => key))
-      return filterEntries(entries, (entry) => chosen.has(keyOf(entry)))
+      return filterEntries(entries, (entry) => chosen.has(groupOf(entry)))
     }
     const told = await downloadTree(request.from, staging, request.label, running, choose)
     const results = indexByPath(choose(told))
@@ -262,10 +265,12 @@ export class Downloads {
     request: ResultOrigin & { readonly below: string; readonly withOthers?: boolean },
   ): Promise<Receipt> {
     const { task, folder, below } = request
-    const withheld = walk(this.checkpoints.completeOf(task)).map(({ path }) => `${below}/${path}`)
+    const others = request.withOthers ? this.checkpoints.findOthers(request) : undefined
+    const stored = this.checkpoints.hasComplete(task) ? walk(this.checkpoints.folderOf(task, 'complete')) : []
+    if (stored.length === 0 && others === undefined) throw new CodedError('files.forgotten', { id: task })
+    const withheld = stored.map(({ path }) => `${below}/${path}`)
     const staging = this.openStaging(folder, `${task}-checkpoints`)
     const told = { placed: NOTHING, about: { withheld } }
-    const others = request.withOthers ? this.checkpoints.othersOf(task).find() : undefined
     const entries = await this.checkpoints.addToResults(request, staging, told, others)
     const came = { entries, deleted: [], about: others?.about }
     return this.accept(request, this.describe(request, 'checkpoints', randomUUID(), came), staging, came)

@@ -1,6 +1,6 @@
 /** Stores the checkpoints of running tasks on their submitter. Each file has one complete version, which is only ever replaced as a whole. */
 
-import { existsSync, lstatSync, readdirSync, rmdirSync, rmSync } from 'node:fs'
+import { existsSync, lstatSync, readdirSync, renameSync, rmdirSync, rmSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { CodedError, LIMITS } from '../../../../base/index.ts'
 import { makeFolderSync, replaceFileSync, syncPathSync } from '../../../../os/index.ts'
@@ -18,6 +18,7 @@ import {
   isSameVersion,
   linkStaysInside,
   METADATA_RATIO,
+  parentOf,
   pathsOf,
   seriesOf,
   withAncestors,
@@ -30,17 +31,20 @@ import {
   readNonEmptyText,
   removeTree,
   statIfExists,
+  staysInsideFolder,
 } from '../disk.ts'
 import type { ResultOrigin } from '../placing/download-request.ts'
 import { keepsChanges } from '../placing/versions.ts'
-import type { TransferSource } from '../protocol.ts'
+import type { RUNNING_SAVE, TransferSource } from '../protocol.ts'
 import { setDamagedCheckpointsAside } from '../released/checkpoints.ts'
+import { hashedName } from '../transfer/blocks.ts'
 import { copyTree } from '../transfer/copy.ts'
 import { splitUnsupportedLinks, withLocalEntryNames } from '../transfer/disk-features.ts'
 import { buildTreeFromPath } from '../transfer/path-tree.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
 import type { DownloadStagingArea } from '../transfer/staging.ts'
 import type { FilesOperationContext, SourceTreeInfo } from '../transfer/transfer.ts'
+import type { ChangedFiles } from '../tree-manifests.ts'
 import { fileEntry, walk } from '../walk.ts'
 import { linkOrCopy } from './content-store.ts'
 import { OtherFiles } from './other-files.ts'
@@ -58,6 +62,7 @@ export function buildCheckpointTree(
   { folder, entries: all, deleted }: Made,
   below: string,
   { incomplete, writing, retained }: Pick<CheckpointVerdict, 'incomplete' | 'writing' | 'retained'>,
+  state: typeof RUNNING_SAVE | 'ended',
 ): ServedTree {
   const isInside = (path: string): boolean => path.startsWith(`${below}/`)
   const inside = (path: string): string => path.slice(below.length + 1)
@@ -69,12 +74,20 @@ export function buildCheckpointTree(
   const entries = all.flatMap((entry) => (isInside(entry.path) ? { ...entry, path: inside(entry.path) } : []))
   const unserved = entries.filter((entry) => entry.kind !== 'folder' && !isServed(entry))
   const withheld = [...pathsOf(unserved), ...retained.filter(isInside).map(inside)]
+  const served = filterEntries(entries, isServed)
+  // The file that `--checkpoint` may name instead of a folder travels with the other files.
+  const alone = all.filter((entry) => isFile(entry) && entry.path === below && !isIncomplete.has(below))
+  const versions = [...served, ...alone]
+    .filter(isFile)
+    .map(({ path, size, mtimeMs }) => [path, size, mtimeMs])
+  const hasSaved = versions.length > 0 || (state === 'ended' && withheld.length > 0)
+  const save = hasSaved ? `${state} ${hashedName(JSON.stringify(versions))}` : undefined
   return new ServedTree({
     folder: join(folder, below),
     within: folder,
-    entries: filterEntries(entries, isServed),
+    entries: served,
     deleted: deleted.filter((path) => isInside(path) && !isRetained.has(path)).map(inside),
-    about: { withheld, writing: writing.filter(isInside).map(inside) },
+    about: { withheld, writing: writing.filter(isInside).map(inside), save },
   })
 }
 
@@ -111,6 +124,7 @@ type SyncRequest = Origin & {
   readonly hasOthers?: boolean
 }
 
+type OfTask = Pick<Origin, 'task' | 'below'>
 type StoredOthers = { readonly hasAny: boolean; readonly isCurrent: boolean; readonly withheld: string[] }
 
 export class Checkpoints {
@@ -166,38 +180,65 @@ export class Checkpoints {
   /** The checkpoints to serve to the next attempt. @throws CodedError `files.forgotten` when there are none. */
   tree(task: string): ServedTree {
     const deleted = readNonEmptyText(this.folderOf(task, 'deleted'))
-    return buildTreeFromPath(this.completeOf(task), deleted?.split('\0'))
+    if (!this.hasComplete(task)) throw new CodedError('files.forgotten', { id: task })
+    return buildTreeFromPath(this.folderOf(task, 'complete'), deleted?.split('\0'))
   }
 
-  othersOf(task: string): OtherFiles {
+  /** Downloads the other files. The logs that lie among the checkpoints join those. */
+  async syncOthers(
+    { task, below, from }: OfTask & { readonly from: TransferSource },
+    running: FilesOperationContext,
+  ): Promise<void> {
+    const { folder, entries } = await this.othersOf(task).sync(from, running)
+    const [complete, link] = [this.folderOf(task, 'complete'), this.folderOf(task, 'log')]
+    for (const { path } of entries.filter(isFile).filter(({ path }) => path.startsWith(`${below}/`))) {
+      const inside = path.slice(below.length + 1)
+      makeFolderSync(complete)
+      if (!staysInsideFolder(complete, parentOf(inside))) continue
+      rmSync(link, { force: true })
+      linkOrCopy(join(folder, path), link)
+      makeFolderSync(dirname(join(complete, inside)))
+      renameSync(link, join(complete, inside))
+      syncPathSync(dirname(join(complete, inside)))
+    }
+  }
+
+  private othersOf(task: string): OtherFiles {
     return new OtherFiles(this.folderOf(task))
   }
 
-  /** @throws CodedError `files.forgotten` */
-  otherFilesTree(task: string): ServedTree {
+  /** @returns `undefined` without checkpoints, because the task then begins afresh. */
+  findOthers({ task, below }: OfTask): ChangedFiles | undefined {
     const others = this.othersOf(task).find()
+    if (
+      others === undefined ||
+      !(this.hasComplete(task) || pathsOf(others.entries.filter(isFile)).includes(below))
+    )
+      return undefined
+    return { ...others, entries: filterEntries(others.entries, ({ path }) => !path.startsWith(`${below}/`)) }
+  }
+
+  hasComplete(task: string): boolean {
+    setDamagedCheckpointsAside(this.folderOf(task))
+    return listFolderIfExists(this.folderOf(task, 'complete')).length > 0
+  }
+
+  /** @throws CodedError `files.forgotten` */
+  otherFilesTree({ task, below }: OfTask): ServedTree {
+    const others = this.findOthers({ task, below })
     if (others === undefined) throw new CodedError('files.forgotten', { id: task })
     return new ServedTree(others)
   }
 
-  /** @returns `null` without checkpoints, because the task then begins afresh. */
-  describeOthers({ task }: { readonly task: string }): StoredOthers | null {
-    if (listFolderIfExists(this.folderOf(task, 'complete')).length === 0) return null
-    const others = this.othersOf(task)
-    const { entries = [], deleted = [], about } = others.find() ?? {}
+  /** @returns `null` without checkpoints. */
+  describeOthers({ task, below }: OfTask): StoredOthers | null {
+    const { entries = [], deleted = [], about } = this.findOthers({ task, below }) ?? {}
+    if (about === undefined && !this.hasComplete(task)) return null
     return {
       hasAny: entries.length + deleted.length > 0,
-      isCurrent: about !== undefined && !others.isOutdated,
+      isCurrent: about !== undefined && !this.othersOf(task).isOutdated,
       withheld: about?.withheld?.slice(0, LIMITS.namedPathsMax) ?? [],
     }
-  }
-
-  /** Returns the folder with a task's complete checkpoints. @throws CodedError `files.forgotten` if it is missing or empty. */
-  completeOf(task: string): string {
-    setDamagedCheckpointsAside(this.folderOf(task))
-    const folder = this.folderOf(task, 'complete')
-    if (listFolderIfExists(folder).length === 0) throw new CodedError('files.forgotten', { id: task })
-    return folder
   }
 
   /** Call this before a stored file is replaced or deleted. Without one, it keeps the uploaded version. */

@@ -38,12 +38,16 @@ export class OtherFiles {
     replaceFileSync(this.outdatedMark, '')
   }
 
-  async sync(from: TransferSource, running: FilesOperationContext): Promise<void> {
+  async sync(
+    from: TransferSource,
+    running: FilesOperationContext,
+  ): Promise<Pick<ChangedFiles, 'folder' | 'entries'>> {
     makeFolderSync(this.tree)
     const merge = { begin: this.deleteUnlisted.bind(this) }
     const { told } = await copyTree({ from, to: this.tree, records: this.root, merge }, running)
     this.manifests.replace(ID, { folder: this.tree, entries: [], deleted: told.deleted, about: told.about })
     rmSync(this.outdatedMark, { force: true })
+    return { folder: this.tree, entries: told.placed.entries }
   }
 
   /** A file that the worker withholds keeps its earlier version, unless that was made from other inputs. */

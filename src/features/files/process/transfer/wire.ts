@@ -223,6 +223,8 @@ export const treeMetadataSchema = z.object({
   /** For checkpoints: `withheld` files exist but are not sent. `writing` lists those that are still being written. */
   withheld: paths.optional(),
   writing: paths.optional(),
+  /** For checkpoints: an id that changes with each save, and when the command ends. There is none before the first save. */
+  save: z.string().max(LIMITS.idBytesMax).optional(),
   /** For a copied folder: whether only its owner has permissions, and the paths that cannot be copied. */
   isPrivate: z.boolean().optional(),
   skipped: z.array(path).max(LIMITS.namedPathsMax).optional(),
