@@ -788,16 +788,7 @@ it('3 real nodes: the kill switch ends a task that runs on its keeper', async ()
   await untilAllSee(mesh.nodes, 'nas', { remoteExecute: true })
 })
 
-it('3 real nodes: a keeper ends the tasks of a machine that is expelled', async () => {
-  const id = await submit(['--array', '1-8'], until('never'))
-
-  await nas.cli(['expel', 'laptop', '--yes'])
-
-  await typed(nas, 'wait', id)
-  expect(await json(nas, 'task', id)).toMatchObject({ state: 'cancelled' })
-})
-
-it('three real nodes: a retry has the limits that were changed at the keeper, unless it names its own', async () => {
+it('3 real nodes: a retry has the limits that were changed at the keeper, unless it names its own', async () => {
   const first = await submit(['--timeout', '1h', '--array', '1-2', '--at-once', '2'], until('never'))
   await typed(laptop, 'queue', first, '--timeout', '2h', '--at-once', '1')
   await typed(laptop, 'cancel', first)
@@ -813,3 +804,13 @@ it('three real nodes: a retry has the limits that were changed at the keeper, un
     await typed(laptop, 'cancel', id)
   }
 }, 60_000)
+
+// This comes last, because the laptop is gone afterwards.
+it('3 real nodes: a keeper ends the tasks of a machine that is expelled', async () => {
+  const id = await submit(['--array', '1-8'], until('never'))
+
+  await nas.cli(['expel', 'laptop', '--yes'])
+
+  await typed(nas, 'wait', id)
+  expect(await json(nas, 'task', id)).toMatchObject({ state: 'cancelled' })
+})
