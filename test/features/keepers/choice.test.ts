@@ -53,3 +53,9 @@ test('a rented machine keeps a task with secrets only when the task names it', (
 test('a task joins the queue of earlier tasks, even if it names another machine', () => {
   expect(chooseKeeper([desk, nas], { on: ['desk'], related: [], queues: [nas.peer] })).toBe(nas)
 })
+
+test('of two equal machines, the one whose tasks can be preempted becomes the keeper', () => {
+  expect(chosen([machine('attic'), machine('cellar', { features: ['keepers', 'preemption'] })])).toBe(
+    'cellar',
+  )
+})

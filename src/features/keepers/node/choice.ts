@@ -67,6 +67,8 @@ export function chooseKeeper(others: readonly KeeperCandidate[], wishes: Wishes)
     wishes.on.includes(name),
     record?.fleet_role === 'production',
     (record?.gpus?.length ?? 0) === 0 && (record?.amd_gpus ?? []).every(({ system_memory }) => system_memory),
+    // The tasks of an older keeper cannot be preempted, and move without their logs.
+    record?.features?.includes('preemption') === true,
   ]
   const rankOf = (machine: KeeperCandidate): number =>
     merits(machine).reduce((rank, has) => 2 * rank + Number(has), 0)
