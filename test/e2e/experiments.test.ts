@@ -107,24 +107,14 @@ describe.each(['here', 'nas'])('3 real nodes, with --keeper %s', (keeper) => {
       },
     )
 
-    it('after exit code 143, a retry continues its log', async () => {
-      const { out, err } = await user.does(`${cancelled(143)}; ls | xargs
-        populi wait -q $(populi retry $id); xargs < log; ls | xargs`)
-      expect(out.trim()).toBe('ck train.sh\n1 2\nck log train.sh')
-      expect(err).not.toContain('the new task lacks')
+    it.each(['', '--array 1-1'])('after exit code 143, a retry continues its log %s', async (options) => {
+      const { out } = await user.does(`${cancelled(143, options)}; ls | xargs
+        populi wait -q $(populi retry $id); xargs < log; ls | xargs; populi files $id --delete >&2 || :`)
+      expect(out.trim()).toBe('ck log train.sh\n1 2\nck log train.sh')
     })
 
-    it('the retry of an array warns of the log, and its advice fetches the missing rows', async () => {
-      const { err } = await user.does(`${cancelled(143, '--array 1-1')}; populi wait -q $(populi retry $id)`)
-      const advice = /the new task lacks .*; `(.*?)`/.exec(err)?.[1]
-      expect(
-        await user.out(`${advice} >&2; ${advice?.replace('--get', '--restore')} >&2
-        cat ck/last log log.from-* | xargs`),
-      ).toBe('2 2 1')
-    })
-
-    it('a retry starts afresh when the checkpoints were deleted', async () => {
-      const out = await user.out(`${cancelled(143)}; rm ck/*
+    it('a retry starts afresh when the checkpoints and the log were deleted', async () => {
+      const out = await user.out(`${cancelled(143)}; rm ck/* log
         populi wait -q $(populi retry $id); xargs < log; populi files $id --delete >&2`)
       expect(out).toBe('1')
     })
