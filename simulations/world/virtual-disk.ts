@@ -25,6 +25,8 @@ export type Damage = 'torn' | 'lied' | 'flipped' | 'emptied'
 const SPIKE_TIMES = 30
 /** Longer delays are simulated as a stalled disk. */
 const WRITE_MS_MAX = 3000
+/** A write that outlasts an election timeout is a fault too: it deposes a leader. */
+const HEALED_WRITE_MS_MAX = 100
 /** Interval at which a stalled write checks whether the stall is over. */
 const STALL_POLL_MS = 100
 /**
@@ -51,6 +53,7 @@ export class VirtualDisk {
    */
   private unmarked = 0
   private stalledUntilMs = 0
+  private longestWriteMs = WRITE_MS_MAX
   private readonly slow = new Set<{ readonly times: number }>()
   /** Reports the end of a write to the process that waits for it. A process that stands still learns of it later. */
   tellProcess: (work: () => void) => void = (work) => work()
@@ -199,6 +202,7 @@ export class VirtualDisk {
 
   /** Ends all faults of the disk, so that new writes succeed. */
   heal(): void {
+    this.longestWriteMs = HEALED_WRITE_MS_MAX
     this.disk.setWrites('sound')
     this.stalledUntilMs = 0
     this.queue.after(0, () => this.finish?.())
@@ -251,7 +255,10 @@ export class VirtualDisk {
     const { writeMsMin, writeMsMax, spikePart } = this.quality
     const usual = writeMsMin + this.random.float() * (writeMsMax - writeMsMin)
     const spike = this.random.float() < spikePart ? 1 + this.random.float() * (SPIKE_TIMES - 1) : 1
-    return Math.min(WRITE_MS_MAX, usual * spike * Math.max(1, ...[...this.slow].map(({ times }) => times)))
+    return Math.min(
+      this.longestWriteMs,
+      usual * spike * Math.max(1, ...[...this.slow].map(({ times }) => times)),
+    )
   }
 }
 
