@@ -375,7 +375,7 @@ class Saves {
   /** Judges each file by itself, and then with the other files of its folder: a save counts only as a whole. */
   judge(): Map<string, State> {
     const states = new Map<string, State>()
-    // From the newest to the oldest, because a complete save would never make the files before it again.
+    // A command that resumes from a save does not write the files before it again, so that save vouches for them.
     let later: Candidate[] = []
     for (const file of this.candidates.toReversed()) {
       file.isLeft ||= !file.wasOpen && later.some((one) => this.hasGoneOn(file, one))
@@ -398,7 +398,7 @@ class Saves {
       for (const { path } of this.listUnfetched(folder, files.filter(isFailed)))
         states.set(path, 'incomplete')
     }
-    // Such metadata would claim a sample in another folder that is left out.
+    // Metadata after an incomplete file of a series would claim that file, also from another folder.
     const at = this.candidates.findLastIndex(({ isMetadata }) => !isMetadata)
     const [last, ...notes] = this.moment === 'exited' && at >= 0 ? this.candidates.slice(at) : []
     if (

@@ -8,8 +8,8 @@ export const EARLIER_FOLDER = `${INCOMPLETE_FOLDER_NAME}/earlier.from-populi`
 /** The command's versions of files in a data set, which must not replace those of the source unasked. */
 export const REPLACED_DATA_FOLDER = `${INCOMPLETE_FOLDER_NAME}/data-sets.from-populi`
 
-const LOG =
-  /\.(csv|tsv|log|jsonl|out|err)$|\.tfevents\.|^logs?(\.txt)?$|\.(db|sqlite3?)(-wal|-shm|-journal)?$/
+const LOG = /\.(csv|tsv|log|jsonl|out|err)$|\.tfevents\.|^logs?(\.txt)?$/
+const DATABASE = /\.(db|sqlite3?)(-wal|-shm|-journal)?$/
 const TEMPORARY = /(^|[./_-])tmp|\.(temp|part|partial|lock|pid)$|~$/
 const MARKER = /^[._]|done|success|complete|finish|ready|commit|\bok\b/i
 const OCCASIONAL = /best|config|hparams|args/i
@@ -18,7 +18,9 @@ const NUMBER =
   /((?:seed|run|fold|trial|version|member|shard|part|rank|-of)[_=-]?\d+|\d+(?=-of-)|\.[a-z]{1,3}\d$)|\d+/gi
 
 /** A log is useful however far it was written, and so is a database with its journal. */
-export const isLogPath = (path: string): boolean => LOG.test(nameOf(path))
+export const isLogPath = (path: string): boolean => isAppendedPath(path) || DATABASE.test(path)
+
+export const isAppendedPath = (path: string): boolean => LOG.test(nameOf(path))
 
 export const isTemporaryPath = (path: string): boolean => TEMPORARY.test(path)
 

@@ -17,6 +17,7 @@ export {
 export {
   EARLIER_FOLDER,
   INCOMPLETE_FOLDER_NAME,
+  isAppendedPath,
   isLogPath,
   REPLACED_DATA_FOLDER,
   seriesOf,

@@ -17,7 +17,6 @@ import { releaseFiles, requestFileTree } from './tree-requests.ts'
 const POLL_EVERY_MS = 5000
 
 type Asked = Pick<Attempt, 'peer' | 'number' | 'leaseId' | 'serial'>
-
 type SavesTree = Extract<TreeRequest, { kind: 'complete' }>
 
 export class CheckpointFetcher {
@@ -27,7 +26,6 @@ export class CheckpointFetcher {
   private readonly busy = new Map<string, Promise<void>>()
   /** By waiting task: the attempt whose last checkpoints were requested. */
   private readonly caughtUp = new WeakMap<object, number>()
-
   /** By task: the save whose other files are stored. */
   private readonly fetchedSaves = new Map<string, string>()
 

@@ -13,6 +13,7 @@ import {
   filterEntries,
   indexByPath,
   inWalkOrder,
+  isAppendedPath,
   isFile,
   isLogPath,
   isSameVersion,
@@ -88,6 +89,8 @@ export function buildCheckpointTree(
     entries: served,
     deleted: deleted.filter((path) => isInside(path) && !isRetained.has(path)).map(inside),
     about: { withheld, writing: writing.filter(isInside).map(inside), save },
+    // A log that grows during a long transfer must not hold back the save.
+    tolerates: ({ path }) => (isAppendedPath(path) ? 'growth' : undefined),
   })
 }
 
