@@ -270,3 +270,24 @@ onLinux('holes stay holes in the store and in a restored copy', async () => {
     Number.parseInt(sh(mesh.root, 'cmp project/input back/output; du -smc desk back | tail -1'), 10),
   ).toBeLessThan(10)
 })
+
+test('a result that comes late from a keeper is saved under the name of its task', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { 'train.py': '' })
+  const [first, second] = [
+    await mesh.begin('attic', await mesh.submit()),
+    await mesh.begin('nas', await mesh.submit()),
+  ]
+  write(first.folder, { model: 'first' })
+  await mesh.end(first)
+  // File times have steps of up to 10 ms.
+  const endedMs = Date.now()
+  do write(second.folder, { model: 'second' })
+  while (Date.now() < endedMs + 20)
+  await mesh.end(second)
+  await mesh.fetch(second)
+
+  const home = await mesh.fetch(first, { label: 'keeper-1' })
+
+  expect(JSON.stringify(home)).toContain(`model.from-task-${first.task}`)
+})

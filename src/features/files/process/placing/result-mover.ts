@@ -25,6 +25,7 @@ import {
   type Decision,
   haveSameStamps,
   isFile,
+  KEEPER_CONFLICT_LABEL,
   modeOf,
   type PathNotice,
   WAL_SUFFIX,
@@ -160,7 +161,9 @@ export class ResultMover {
       if (action === 'equal' || action === 'skip') return { ...judged, notices, as: path }
       if (action === 'append' && here && !this.append(result, path, here)) continue
       if (action === 'append') return { ...judged, notices, as: path }
-      const saved = action === 'save' && this.init.saveOutside?.(this.besideName(path, 1), result)
+      // All results from a keeper have one label, and `--restore` must not give two of them one name.
+      const label = this.init.label === KEEPER_CONFLICT_LABEL ? `task-${this.init.task}` : undefined
+      const saved = action === 'save' && this.init.saveOutside?.(this.besideName(path, 1, label), result)
       if (saved) return { ...judged, as: path, saved }
       result = this.bringNear(result, path)
       if (action === 'save')
