@@ -7,6 +7,7 @@ it('a member is told that its old worker cannot share a copy', async () => {
     work: { command: { files: { shared: '6' } } },
     attempt: { nodeId: 'attic' },
     starts: 0,
+    demand: {},
   }
   const submission = { task: { record }, addFolderNotices: vi.fn() }
   const inputs = new TaskInputs({
