@@ -28,7 +28,7 @@ const OUTCOMES = {
   recreated: optional(paths),
   /** Where files fetched from another attempt were saved before these results replaced them. */
   setAside: optional(paths),
-  /** Where files that were not uploaded were saved before these results took their names. */
+  /** Where files that were ignored or not uploaded were saved before they gave way to these results. */
   displaced: optional(paths),
   /** Where the other version was saved of each file that a concurrent command has written too. */
   collided: optional(paths),

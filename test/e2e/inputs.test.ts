@@ -124,6 +124,21 @@ describe.runIf(canRunLaptopAndDesk())('2 real nodes', () => {
     expect(out, err).toBe('30\n60')
   })
 
+  it.each([
+    ['its script', 'sh t.sh'],
+    ['an argument', 'sh t.sh out'],
+  ])('a run replaces a larger trial whose folder %s names, also in a retry', async (_, command) => {
+    const type = await openProject(
+      `echo out >.gitignore; echo 'rm -rf out; mkdir out; for i in $(seq $(cat n)); do echo $i >out/$i; done; cat out/*' >t.sh`,
+    )
+    const trial = 'rm -rf out; echo 3 >n; sh t.sh; echo 2 >n'
+    for (const again of [`${RUN} --inputs project -- ${command}`, 'populi wait $(populi retry last)']) {
+      const { code, err } = await type(`${trial}; ${again}`)
+      expect([code, err]).toEqual([0, expect.stringMatching(/displaced .*out\/3/)])
+      expect((await type('cat out/*')).out).toBe('1\n2')
+    }
+  })
+
   it('results arrive at typed paths outside the folder', async () => {
     const type = await openProject(`echo 'for one; do mkdir "$one"; echo 1 >"$one/a"; done' >t.sh`)
     const { out, err } = await type(`${RUN} --inputs project -- sh t.sh ~/out ../runs; cat ~/out/a ../runs/a`)

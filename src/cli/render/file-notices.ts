@@ -156,7 +156,7 @@ export function listReceiptNotices(receipt: Receipt | undefined, task: string, l
       where: locate(receipt?.setAside),
     }),
     notice('files.displaced', {
-      cause: 'results have displaced files of yours that were not uploaded',
+      cause: 'results have displaced files of yours that were ignored or not uploaded',
       where: locate([...(receipt?.displaced ?? []), ...inside(receipt?.collided)]),
     }),
     notice('files.displaced', {

@@ -20,6 +20,8 @@ export interface FileEntry extends FileStamps {
   readonly isOptional?: true
   /** Marks a result of an earlier command that the user has not edited. */
   readonly isResult?: true
+  /** Marks an ignored file that the plan of inputs has, and not `--with`, such as the output of a trial. */
+  readonly isIgnored?: true
 }
 
 /**
@@ -102,6 +104,16 @@ export function pickSmallestWithinBudget<Item extends { readonly size: number }>
   return chosen
 }
 
+/** Marks the files at and below `roots`. */
+export function markIgnored(entries: readonly Entry[], roots: ReadonlySet<string>): Entry[] {
+  let root: string | undefined
+  return entries.map((entry) => {
+    if (root === undefined || !entry.path.startsWith(`${root}/`))
+      root = roots.has(entry.path) ? entry.path : undefined
+    return root !== undefined && isFile(entry) ? { ...entry, isIgnored: true } : entry
+  })
+}
+
 /** Sorts entries depth-first: each folder before its content, and siblings by name. */
 export const inWalkOrder = (entries: Iterable<Entry>): Entry[] =>
   Array.from(entries, (entry) => ({ entry, key: entry.path.replaceAll('/', '\0') }))
@@ -110,6 +122,7 @@ export const inWalkOrder = (entries: Iterable<Entry>): Entry[] =>
 
 export const isFile = (entry: Entry | undefined): entry is FileEntry => entry?.kind === 'file'
 export const isOptional = (entry: Entry): boolean => isFile(entry) && entry.isOptional === true
+export const isIgnored = (entry: Entry | undefined): boolean => isFile(entry) && entry.isIgnored === true
 export const indexByPath = <One extends Entry>(entries: readonly One[]): Map<string, One> =>
   new Map(entries.map((entry) => [entry.path, entry]))
 

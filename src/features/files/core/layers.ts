@@ -8,6 +8,7 @@ import {
   indexByPath,
   inWalkOrder,
   isFile,
+  isIgnored,
   listRewritten,
   parentOf,
 } from './entry.ts'
@@ -204,6 +205,7 @@ export class LayeredFolder {
         isInterrupted: layer.isInterrupted === true,
         outdatedBy: isFile(entry) && isFile(current) ? this.findNewerWriter(entry) : undefined,
         isInRewrittenFolder,
+        isIgnored: isIgnored(seen) && isSameEntry(current, seen),
         isResult: isFile(current) ? current.isResult === true : this.versions.has(path),
         holder: this.pinned.get(path) ?? (this.versions.has(path) ? 'other' : 'submission'),
         edit: isSince(this.rewritten) ? 'rewritten' : isSince(this.edited) ? 'appended' : undefined,

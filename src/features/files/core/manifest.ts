@@ -12,10 +12,11 @@ const KIND = { folder: 0, file: 1, link: 2 } as const
 const KIND_BITS = 3
 const EXECUTABLE = 4
 const FRESH = 8
-/** Version 0.2 ignores the flags from here on, and versions before 0.6 ignore `RESULT`. */
+/** Version 0.2 ignores the flags from here on, versions before 0.6 ignore `RESULT`, and those before 0.7 `IGNORED`. */
 const PRIVATE = 16
 const OPTIONAL = 32
 const RESULT = 64
+const IGNORED = 128
 const NUMBERS = 4
 
 const columnsSchema = z.strictObject({
@@ -75,7 +76,8 @@ function flagsOf(entry: Entry): number {
     (entry.isExecutable ? EXECUTABLE : 0) |
     (entry.isFresh ? FRESH : 0) |
     (entry.isOptional ? OPTIONAL : 0) |
-    (entry.isResult ? RESULT : 0)
+    (entry.isResult ? RESULT : 0) |
+    (entry.isIgnored ? IGNORED : 0)
   )
 }
 
@@ -146,6 +148,7 @@ export function decodeManifest(bytes: Uint8Array): Entry[] {
         ...mode,
         ...((flag & OPTIONAL) !== 0 && { isOptional: true }),
         ...((flag & RESULT) !== 0 && { isResult: true }),
+        ...((flag & IGNORED) !== 0 && { isIgnored: true }),
       })
   }
   if (word !== texts.length - 1 || value !== numbers.length)

@@ -45,6 +45,8 @@ interface DeletionPolicy {
   readonly deletes: boolean
   /** The command has also written into the folder of this path, as a program does that replaces its output. */
   readonly isInRewrittenFolder: boolean
+  /** Git ignores the file, and the command has got it through the plan of inputs. */
+  readonly isIgnored: boolean
 }
 
 export interface HomePolicy extends DeletionPolicy {
@@ -270,7 +272,7 @@ function reconcileFolder(versions: Versions, home: HomePolicy): Decision {
 const followsDeletion = ({ local, database }: Versions, policy: DeletionPolicy, isResult: boolean): boolean =>
   policy.deletes ||
   database === 'replaced' ||
-  (policy.isInRewrittenFolder && (isResult || local === 'folder'))
+  (policy.isInRewrittenFolder && (isResult || policy.isIgnored || local === 'folder'))
 
 /** `take` deletes a folder only if it is empty. */
 function reconcileDeletion(versions: Versions, home: HomePolicy): Decision {
@@ -285,7 +287,7 @@ function reconcileDeletion(versions: Versions, home: HomePolicy): Decision {
   // No content is at stake.
   if (local === undefined || local === 'folder')
     return decide(isWanted && !home.isProtected ? 'take' : 'skip')
-  // Only `--delete` reaches the user's files, and not even that reaches one in use.
+  // Not even `--delete` reaches a file in use.
   if (!isWanted || home.isProtected || home.use() === 'writes') return decide('skip', 'stayed')
   // An edit outranks the deletion. A file that only looks unchanged is saved.
   if (!hasSeenLocal(versions, home))
@@ -297,7 +299,7 @@ function reconcileDeletion(versions: Versions, home: HomePolicy): Decision {
   // Unless the user has asked for the deletion, the file can be restored.
   return home.deletes || database === 'replaced' || isOwnRotation
     ? decide('take')
-    : decide('displace', 'outdated')
+    : decide('displace', isResult ? 'outdated' : 'displaced')
 }
 
 function conflict({ base, local, result }: Versions, home: HomePolicy): Decision {

@@ -495,7 +495,7 @@ export const runRequestSchema = z.object({
       also: z.array(withoutNul).readonly(),
       /** Further paths to upload despite `.gitignore`. Unlike those in `also`, they need not exist. */
       alsoIfThere: optional(z.array(withoutNul).readonly()),
-      /** Those of them that the plan of inputs has added. Only trusted workers get them. */
+      /** Those of them that the plan of inputs has added. Only trusted workers get them. Absent at the level `git`. */
       found: optional(z.array(withoutNul).readonly()),
       /** Paths in the folder that stay on the worker: they are not uploaded, deleted or downloaded. */
       keep: optional(z.array(withoutNul.min(1)).max(LIMITS.keptPathsMax).readonly()),

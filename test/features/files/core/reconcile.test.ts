@@ -71,6 +71,7 @@ const HOME_FACTS = {
   isOlder: fc.boolean(),
   interrupted: fc.constantFrom(undefined, undefined, 'result', 'local'),
   isInRewrittenFolder: fc.boolean(),
+  isIgnored: rarely,
   mayDefer: fc.boolean(),
   mayAppend: fc.boolean(),
   mayCountTwice: fc.boolean(),
@@ -198,7 +199,8 @@ test('only `--delete` deletes a file of the user, and nothing of his is displace
       const { local, action } = applyAtHome({ ...one, writer: 'user', database: undefined })
       const isEdited = one.local !== one.base && !one.isLeftOut && !one.resemblesBase
       const isDeleted = kindOf(one.local) === 'file' && local === undefined
-      return (one.deletes || !isDeleted) && !(isEdited && action === 'displace')
+      const isSaved = one.isIgnored && one.isInRewrittenFolder && action === 'displace'
+      return (one.deletes || isSaved || !isDeleted) && !(isEdited && action === 'displace')
     }),
     RUNS,
   )
@@ -227,6 +229,7 @@ const INPUT_FACTS = {
   changesFolder: fc.boolean(),
   deletes: fc.boolean(),
   isInRewrittenFolder: fc.boolean(),
+  isIgnored: rarely,
 } satisfies Record<Exclude<keyof InputPolicy, 'target'>, unknown>
 
 test('a waiting task gets the files of `--after`, keeps its code, and loses a file of the user only to `--delete`', async () => {
@@ -244,7 +247,7 @@ test('a waiting task gets the files of `--after`, keeps its code, and loses a fi
       if (one.database !== undefined || kindOf(one.local) !== 'file') return true
       const mustStay =
         (one.source === 'later' && one.isSubmittedCode) ||
-        (one.result === undefined && !one.deletes && !one.isResult)
+        (one.result === undefined && !one.deletes && !one.isResult && !one.isIgnored)
       return isSkipped || !mustStay
     }),
     RUNS,
@@ -287,6 +290,7 @@ const PLAIN: Case = {
   isProtected: false,
   isConfig: false,
   isLeftOut: false,
+  isIgnored: false,
   isMirrored: false,
   mayDefer: true,
   deletes: false,
@@ -314,6 +318,17 @@ test.each<[string, Partial<Case>, string]>([
   ],
   ['is a result, and was only deleted', { result: undefined, writer: 'seen' }, 'skip'],
   ["is the user's, deleted in a rewritten folder", { result: undefined, isInRewrittenFolder: true }, 'skip'],
+  [
+    'is ignored, deleted in a rewritten folder',
+    { result: undefined, isInRewrittenFolder: true, isIgnored: true },
+    'displace',
+  ],
+  [
+    'is the same, and was edited',
+    { result: undefined, isInRewrittenFolder: true, isIgnored: true, local: 'z' },
+    'skip',
+  ],
+  ['is ignored, and was only deleted', { result: undefined, isIgnored: true }, 'skip'],
   ['was left out, and steers populi', { base: undefined, isLeftOut: true, isConfig: true }, 'beside'],
   ['is open for writing', { use: 'writes' }, 'defer'],
   ['is open for writing, and was edited', { use: 'writes', local: 'z' }, 'beside'],
@@ -365,6 +380,7 @@ test.each<[InputPolicy['source'], InputPolicy['holder'], [Text, Text, Text], Par
       outdatedBy: undefined,
       deletes: true,
       isInRewrittenFolder: false,
+      isIgnored: false,
       changesFolder: () => false,
     } as const
     expect(reconcile(describeVersions(...texts).versions, { ...policy, ...more }).action).toBe(action)

@@ -98,6 +98,63 @@ test('the rest of a trial stays, and is named', async () => {
   expect(textsOf(mesh.folder)).toEqual({ 'out/a=0/0': 'real', 'out/a=1/0': 'trial' })
 })
 
+const PLANNED = { alsoIfThere: ['out'], found: ['out'] }
+const TRIAL = { '.gitignore': 'out\n', 'out/a=0/0': 'trial', 'out/a=1/0': 'trial' }
+
+test('a command that has got a trial through the plan replaces all of it, also for the next task', async () => {
+  const mesh = new Household()
+  write(mesh.folder, TRIAL)
+  const begun = await mesh.begin('attic', await mesh.submit(PLANNED))
+  const next = await mesh.submit({ ...PLANNED, after: [[1, 1]] })
+  rewrite({ 'out/a=0/0': 'real' })(begun.folder)
+  await mesh.end(begun)
+
+  expect(await mesh.fetch(begun)).toMatchObject({
+    displaced: [expect.stringContaining('out/a=1/0')],
+    stayed: [],
+  })
+  expect(textsOf(mesh.folder)).toEqual({ 'out/a=0/0': 'real' })
+  expect(textsOf((await mesh.begin('nas', next)).folder)).toEqual({ 'out/a=0/0': 'real' })
+  await restore(mesh, 1)
+  expect(textsOf(mesh.folder)).toEqual({ 'out/a=0/0': 'real', 'out/a=1/0': 'trial' })
+})
+
+test.each([
+  ['the plan', PLANNED, {}],
+  ['--with', { also: ['out'] }, { 'out/a=1/0': 'trial' }],
+  ['the command', { named: ['out'] }, { 'out/a=1/0': 'trial' }],
+])('a retry deletes from a trial like its task, whose folder %s has named', async (_, options, rest) => {
+  const mesh = new Household()
+  write(mesh.folder, TRIAL)
+  await mesh.run('attic', () => undefined, { ...options, submission: { request: '{}', members: 0 } })
+  await mesh.run('attic', rewrite({ 'out/a=0/0': 'real' }), { alsoIfThere: ['out'], retryOf: '1' })
+  expect(textsOf(mesh.folder)).toEqual({ 'out/a=0/0': 'real', ...rest })
+})
+
+test('a file behind a link of the plan stays, and so does one beside an ignored folder', async () => {
+  const mesh = new Household()
+  write(mesh.root, {
+    'project/.gitignore': 'out\nin/a\n',
+    'project/in/a/0': '0',
+    'project/in/ab': 'mine',
+    'disk/0': '0',
+  })
+  symlinkSync('../disk', join(mesh.folder, 'out'))
+  const command = (copy: string) => {
+    for (const path of ['out/0', 'in/a/0', 'in/ab']) rmSync(join(copy, path))
+    write(copy, { 'out/1': '1', 'in/1': '1' })
+  }
+  const { home } = await mesh.run('attic', command, { alsoIfThere: ['in/a', 'out'], found: ['in/a', 'out'] })
+  expect(home.stayed.toSorted()).toEqual(['in/ab', 'out/0'])
+})
+
+test('in a folder that the command names, a file that git would commit stays', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { '.gitignore': '*.bin\n', 'out/0.bin': 'trial', 'out/README': 'mine' })
+  await mesh.run('attic', rewrite({ 'out/1.bin': 'real' }), { named: ['out'], found: [] })
+  expect(textsOf(mesh.folder)).toEqual({ 'out/1.bin': 'real', 'out/README': 'mine' })
+})
+
 test("each run writes through the user's link to a folder", async () => {
   const mesh = new Household()
   write(mesh.root, { 'project/.gitignore': '', 'disk/0': '0' })

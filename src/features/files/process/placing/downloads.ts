@@ -25,6 +25,7 @@ import {
   INCOMPLETE_FOLDER_NAME,
   indexByPath,
   isFile,
+  isIgnored,
   isJournalOfResult,
   isMachineSpecificName,
   isSameVersion,
@@ -383,7 +384,7 @@ export class Downloads {
         (path) => base.has(path) && base.get(path)?.kind !== 'folder' && !isJournalOfResult(path, results),
       )
       const isOutdated = (path: string, seen = base.get(path)): boolean =>
-        isFile(seen) && seen.isResult === true && isRewritten(path, false)
+        isFile(seen) && (seen.isResult === true || isIgnored(seen)) && isRewritten(path, false)
       const isRewritten = listRewritten(isKept && result.displaces ? entries : [])
       const placed = isKept
         ? {

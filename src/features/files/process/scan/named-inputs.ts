@@ -9,6 +9,7 @@ import { measure } from './excluded-paths.ts'
 export class NamedInputs {
   /** The named paths of which the scan has taken an ignored file. */
   readonly used = new Set<string>()
+  readonly files = new Set<string>()
   readonly tooLarge = new Set<string>()
   private readonly folder: string
   private readonly paths: ReadonlySet<string>
@@ -30,8 +31,10 @@ export class NamedInputs {
   /** @returns whether this ignored file is uploaded. */
   take(path: string): boolean {
     const root = this.findRoot(path)
-    if (root !== undefined) this.used.add(root)
-    return root !== undefined
+    if (root === undefined) return false
+    this.used.add(root)
+    this.files.add(path)
+    return true
   }
 
   private findRoot(path: string): string | undefined {

@@ -43,7 +43,7 @@ export interface FolderScan extends NewSnapshot {
   readonly kind: 'scan' | 'rescan'
   /** The paths that the command names. Those in the summary were uploaded although git ignores them. */
   readonly named?: readonly string[] | undefined
-  /** Those of `alsoIfThere` that the user has not typed, and that are therefore private. */
+  /** Those of `alsoIfThere` that the user has not typed, and that are therefore private. Absent at the level `git`. */
   readonly found?: readonly string[] | undefined
   readonly keep?: readonly string[] | undefined
   /** Adds a repository that has only what git needs to describe the checked-out commit. */

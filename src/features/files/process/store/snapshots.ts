@@ -25,10 +25,12 @@ import {
   isCode,
   isDoubted,
   isFile,
+  isIgnored,
   isOptional,
   isSameEntry,
   LayeredFolder,
   markDoubted,
+  markIgnored,
   maySameVersion,
   nextOrder,
   OutsideList,
@@ -142,6 +144,7 @@ export class Snapshots {
       // Between tasks, a new ignored file is often made from a result and meant for the next one, as by `cp last.pt best.pt`.
       const sinceUnixMs = previous && placed.size > 0 ? submittedAtMs(previous.snapshot.order) : undefined
       const inside = scan(new EarlierResults(placed, after, request.serverData), sinceUnixMs)
+      inside.entries = markIgnored(inside.entries, new Set(this.listPlannedPaths(request, named)))
       const found = addOutsideEntries(inside, outside, { keep, placed })
       // A command goes on from the newest version of a file, also if that could not have its name yet.
       const deferred = store.deferred.of(folder)
@@ -238,6 +241,14 @@ export class Snapshots {
         ...(named.used.size > 0 && { named: [...named.used] }),
       }
     })
+  }
+
+  /** At the level `git` there are none, as in version 0.6. A retry has no level, and takes those of its task. */
+  private listPlannedPaths({ folder, retryOf, found }: FolderScan, named: NamedInputs): string[] {
+    if (retryOf) return pathsOf(this.store.submissions.find(retryOf)?.readEntries().filter(isIgnored) ?? [])
+    // A file behind a link is not the project's.
+    const own = found?.filter((path) => !statIfExists(join(folder, path))?.isSymbolicLink())
+    return own ? [...own, ...named.files] : []
   }
 
   /** A later read would take the link for a change, so these files are stored at once, whatever their size. */
