@@ -14,6 +14,7 @@ const AWAY_FROM_MS = [9000, 72_000, 102_000]
 const AWAY_MS = { min: 14_000, max: 19_000 } as const
 /** A node compares its clock when it connects, and a minute after its start. Its record then has to reach the others. */
 export const NOTICED_BY_MS = 66_000
+export const REPAIRED_AT_MS = SAFETY_MS - 1
 
 export type WrongClock = 'stops' | 'slow' | 'fast'
 const KINDS: readonly WrongClock[] = ['stops', 'slow', 'fast']
@@ -28,7 +29,7 @@ export function planWithClock(kind: WrongClock, random: Random): Plan {
     return [{ atMs, fault: { kind: 'sleep', machine: VIRTUAL, forMs, stopsClock: true } }, ...alone]
   })
   // A task that waits for the machine and may move goes on waiting until the owner has repaired the clock.
-  const repair: TimedFault = { atMs: SAFETY_MS - 1, fault: { kind: 'stop', machine: VIRTUAL, forMs: 1000 } }
+  const repair: TimedFault = { atMs: REPAIRED_AT_MS, fault: { kind: 'stop', machine: VIRTUAL, forMs: 1000 } }
   const rate = kind === 'slow' ? 1 - RATE_ERROR : 1 + RATE_ERROR
   const drift: TimedFault = { atMs: 0, fault: { kind: 'clock-rate', machine: VIRTUAL, rate } }
   return {
