@@ -73,7 +73,7 @@ class CentralScheduler {
 
 function listCentralEnds(jobs: readonly GpuJob[]): readonly number[] {
   const scheduler = new CentralScheduler()
-  for (let nowMs = 0; scheduler.runs.length < jobs.length; ) {
+  for (let nowMs = 0; scheduler.runs.length < jobs.length;) {
     const times = [...jobs.map(({ atMs }) => atMs), ...scheduler.runs.map(({ endMs }) => endMs)]
     nowMs = Math.min(...times.filter((ms) => ms > nowMs))
     scheduler.waiting.push(...jobs.filter(({ atMs }) => atMs === nowMs))

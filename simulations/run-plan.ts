@@ -87,7 +87,7 @@ async function rest(
   const untilMs = queue.nowMs + plan.restWithinMs
   theft.answer()
   household.probe()
-  for (let quiet = 0; quiet < IDLE_POLLS && queue.nowMs < untilMs && !ended(); ) {
+  for (let quiet = 0; quiet < IDLE_POLLS && queue.nowMs < untilMs && !ended();) {
     await world.run(queue.nowMs + REST_POLL_MS, ended)
     const isConnected = !network.isReconnecting && network.listApart().length === 0
     quiet = household.isAtRest && theft.isOver && isConnected ? quiet + 1 : 0

@@ -17,7 +17,7 @@ export async function shrink<Item>(
 ): Promise<Shrunk<Item>> {
   let kept = items
   let runs = 0
-  for (let parts = 2; kept.length > 0; ) {
+  for (let parts = 2; kept.length > 0;) {
     const size = Math.ceil(kept.length / parts)
     const smaller = await firstThatFails(chunksLeftOut(kept, size), async (candidate) => {
       if (runs >= runsMax) return false

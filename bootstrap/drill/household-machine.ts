@@ -53,7 +53,7 @@ export class HouseholdMachine extends DemoNode {
   signalAll(signal: 'SIGSTOP' | 'SIGCONT' | 'SIGKILL'): readonly number[] {
     const own = `uts:[${statSync(this.namespace).ino}]`
     const reached = new Set<number>()
-    for (let known = -1; known < reached.size; ) {
+    for (let known = -1; known < reached.size;) {
       known = reached.size
       for (const pid of processes()) {
         try {

@@ -131,7 +131,7 @@ class Search {
 
   /** Takes every known operation that is possible now and changes nothing. Taking one may make others possible. */
   private takeIdle(node: Node, next: NextGrant | undefined): void {
-    for (let taken = true; taken; ) {
+    for (let taken = true; taken;) {
       taken = false
       for (const at of this.candidates(node.done)) {
         if (at >= this.knownCount || applyAction(node.state, this.opAt(at).action, next) !== node.state)

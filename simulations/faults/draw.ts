@@ -35,7 +35,7 @@ export function drawFaults(init: DrawInit): TimedFault[] {
   const everyMs = everyMsMin * (1 + 4 * random.float())
   const faults: TimedFault[] = []
   if (total === 0) return faults
-  for (let atMs = fromMs; ; ) {
+  for (let atMs = fromMs; ;) {
     atMs += Math.round(-Math.log(1 - random.float()) * everyMs)
     if (atMs >= untilMs) return faults
     let draw = random.float() * total

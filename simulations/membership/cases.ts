@@ -178,7 +178,7 @@ function* overload(stage: Stage): Script {
 
 function* starve(stage: Stage, node: number, forMs: number): Script {
   const { world } = stage
-  for (const until = world.now + forMs; world.now < until; ) {
+  for (const until = world.now + forMs; world.now < until;) {
     yield stage.anyMagnitude(SERVED_MS)
     world.block(node)
     yield stage.anyMagnitude(STARVED_MS)

@@ -62,7 +62,7 @@ export function readPieces(begin: number, pieces: readonly OutputPiece[]): reado
 export function readPrinted(bytes: Uint8Array): readonly Printed[] {
   const pieces: Printed[] = []
   const text = Buffer.from(bytes).toString('latin1')
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     const entry = text[at] === '\n' ? MARKER.exec(text.slice(at, at + NOTICE_BYTES_MAX)) : null
     if (entry !== null) {
       at += entry[0].length

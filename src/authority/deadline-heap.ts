@@ -49,7 +49,7 @@ export class DeadlineHeap<Item extends DeadlineHeapItem> {
   }
 
   private rise(item: Item): void {
-    for (let { place } = item; place > 0; ) {
+    for (let { place } = item; place > 0;) {
       const parent = this.items[(place - 1) >> 1]
       if (parent === undefined || parent.deadline <= item.deadline) return
       const above = parent.place

@@ -34,7 +34,7 @@ export function parseEnvFile(
   const values = new Map<string, string>()
   // Strip byte order marks at the start of any line, because files joined with `cat` can have one per part.
   let rest = text.replace(/\r+\n?/g, '\n').replace(/^\uFEFF/gm, '')
-  for (let line = 1; rest !== ''; ) {
+  for (let line = 1; rest !== '';) {
     const refuse = (flaw: string): never => {
       throw new CodedError('secret.env_file_invalid', { path, line, flaw })
     }

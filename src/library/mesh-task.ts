@@ -72,7 +72,7 @@ export class SubmittedMeshTask implements MeshTask<never> {
 
   async *output(): AsyncIterable<OutputPiece> {
     const log = await this.submission.output.open()
-    for (let at = 0; ; ) {
+    for (let at = 0; ;) {
       const nextChange = this.submission.nextChange()
       const { isSettled } = this.submission
       const pieces = await log.read(at, LIMITS.outputReadBytesMax)

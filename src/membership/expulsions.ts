@@ -50,7 +50,7 @@ export function resolveExpelledPeers(expulsions: readonly Expulsion[], self?: Pe
 
 /** Applies the *in* and *out* rules at the top of this file until no more machines in `open` can be decided. */
 function settle(open: Map<PeerId, readonly PeerId[]>, out: Set<PeerId>): void {
-  for (let isDeciding = true; isDeciding; ) {
+  for (let isDeciding = true; isDeciding;) {
     isDeciding = false
     for (const [subject, issuers] of open) {
       const isOut = issuers.some((issuer) => !out.has(issuer) && !open.has(issuer))

@@ -97,7 +97,7 @@ export class DiskBudget {
    * @throws CodedError `store.full` without `onFull`, or after `stopWaiting`; also every other error of `write`
    */
   async untilWritten<Value>(write: () => Promise<Value>): Promise<Value> {
-    for (let isTold = false; ; ) {
+    for (let isTold = false; ;) {
       try {
         return await write()
       } catch (thrown) {

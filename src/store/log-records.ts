@@ -114,7 +114,7 @@ export function decodeEntryRun(
   const entries: RunEntry[] = []
   // Version 2 holds a single entry, so its data needs no length.
   if (version === 2) entries.push(entryAt(CHECK_BYTES, CHECK_BYTES + FIELDS_BYTES, payload.length))
-  for (let at = CHECK_BYTES; version === 3 && at < payload.length; ) {
+  for (let at = CHECK_BYTES; version === 3 && at < payload.length;) {
     const dataAt = at + ENTRY_BYTES
     const end = dataAt <= payload.length ? dataAt + view.getUint32(at + FIELDS_BYTES) : 0
     entries.push(entryAt(at, dataAt, end))

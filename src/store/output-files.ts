@@ -221,7 +221,7 @@ async function writeAll(file: FileHandle, position: number, parts: readonly Uint
   if (bytesWritten === bytes) return
   // A nearly full disk may accept only a part. Writing the rest either succeeds or returns the error.
   const whole = Buffer.concat(parts)
-  for (let at = bytesWritten; at < bytes; )
+  for (let at = bytesWritten; at < bytes;)
     at += (await file.write(whole, at, bytes - at, position + at)).bytesWritten
 }
 

@@ -33,7 +33,7 @@ export function encodeFrames(printed: readonly StreamChunk[]): readonly Uint8Arr
     frame = undefined
   }
   for (const { stream, chunk } of printed)
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       if (frame?.stream !== stream || frame.bytes === LIMITS.outputFrameBytesMax) finish()
       frame ??= { stream, chunks: [], bytes: 0 }
       const part = chunk.subarray(at, at + LIMITS.outputFrameBytesMax - frame.bytes)

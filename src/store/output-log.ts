@@ -148,7 +148,7 @@ export class SegmentedLog implements OutputLog {
    * @returns the number of freed bytes; 0 when nothing is left
    */
   async free(): Promise<number> {
-    for (let freed = 0; this.segments.length > 1; ) {
+    for (let freed = 0; this.segments.length > 1;) {
       freed = await this.dropOldest()
       if (freed > 0) return freed
     }

@@ -31,7 +31,7 @@ export class SegmentReader {
     for (;;) {
       const block = await this.files.read(name, fileBytes, LIMITS.outputReadBytesMax)
       const before = fileBytes
-      for (let place = 0; ; ) {
+      for (let place = 0; ;) {
         const frame = decodeFrame(block, place)
         if (frame === undefined) break
         place += FRAME_HEADER_BYTES + frame.chunk.length

@@ -76,7 +76,7 @@ export class LogOutput {
   /** Synchronously writes buffered lines at process exit. Waits briefly for a slow reader, and gives up on any other error. */
   private flush(): void {
     let bytes = Buffer.concat([this.isWriting ? NOTHING : this.rest, Buffer.from(this.waiting)])
-    for (let waitedMs = 0; bytes.length > 0 && waitedMs < LIMITS.logFlushMsMax; )
+    for (let waitedMs = 0; bytes.length > 0 && waitedMs < LIMITS.logFlushMsMax;)
       try {
         bytes = bytes.subarray(writeSync(this.fd, bytes))
       } catch (cause) {

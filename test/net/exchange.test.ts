@@ -26,7 +26,7 @@ test('2 nodes: messages of every size arrive in order and complete under load, b
   const count = 3000
   const content = (index: number) => `${index}:${'x'.repeat((index * 7919) % 20_000)}`
   const sendAll = async (from: typeof a, to: typeof a) => {
-    for (let next = 0; next < count; ) {
+    for (let next = 0; next < count;) {
       if (from.network.send(to.peer, 'raft', bytes(content(next))) === 'queued') next += 1
       else await new Promise((resolve) => setImmediate(resolve))
     }

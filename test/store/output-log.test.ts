@@ -52,7 +52,7 @@ test('a read returns about as many bytes as requested, and the next one continue
   const log = await (await openOn(new MemoryDisk(), { logBytesMax: 1e6 })).open('a')
   for (let at = 0; at < 300; at += 1) await log.append('stdout', Buffer.from(`${at},`))
   let read = ''
-  for (let next = 0; next < log.end; ) {
+  for (let next = 0; next < log.end;) {
     const pieces = await log.read(next, 50)
     expect(pieces[0]?.offset).toBe(next)
     const got = text(pieces)

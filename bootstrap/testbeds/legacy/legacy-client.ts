@@ -89,7 +89,7 @@ export class LegacyClient {
   /** Reads pages with a cursor, the newest messages first, until one is empty. */
   async *pages(receiver: string, size: number): AsyncGenerator<readonly wire.StoredMessage[]> {
     const max_messages = Math.min(Math.max(size, 1), PAGE_MAX)
-    for (let before: number | undefined; ; ) {
+    for (let before: number | undefined; ;) {
       const cursor = before === undefined ? {} : { before_message_id: before }
       const page = await this.inbox(receiver, { max_messages, ...cursor })
       before = page.at(-1)?.id

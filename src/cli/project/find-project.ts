@@ -24,7 +24,7 @@ type Place = Pick<CliIo, 'cwd' | 'env' | 'account'>
  */
 export function findProject(io: Place): FoundProject | undefined {
   const home = resolveHomeFolder(io)
-  for (let root = currentFolder(io); root !== undefined; ) {
+  for (let root = currentFolder(io); root !== undefined;) {
     const path = join(root, PROJECT_FILE)
     const owner = ownerOf(path)
     if (owner !== undefined) {

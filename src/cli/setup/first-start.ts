@@ -226,7 +226,7 @@ async function enrolWithRetries(
   first: Plan,
 ): Promise<NewMachine> {
   const { askForInvite } = await import('./questions.ts')
-  for (let plan = first; ; ) {
+  for (let plan = first; ;) {
     try {
       return await enrol(cli, plan)
     } catch (thrown) {

@@ -47,7 +47,7 @@ export async function showWordsUntilJoined(cli: Cli, invite: string): Promise<vo
   const interrupted = Promise.withResolvers<'interrupted'>()
   const release = cli.io.onInterrupt(() => interrupted.resolve('interrupted'))
   try {
-    for (let shown = first; ; ) {
+    for (let shown = first; ;) {
       const cause = await Promise.race([cli.io.pause(POLL_MS), interrupted.promise])
       if (cause === 'interrupted') return
       const now = await requestInviteWords(cli, { invite, isNew: false })

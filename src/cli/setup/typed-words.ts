@@ -35,7 +35,7 @@ export async function redeemWordsWithPrompts(
   words: string,
   given: Where,
 ): Promise<string> {
-  for (let { at } = given; ; ) {
+  for (let { at } = given; ;) {
     try {
       return await exchange(cli, words, { ...given, at })
     } catch (thrown) {

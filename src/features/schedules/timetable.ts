@@ -135,7 +135,7 @@ export class Timetable {
 
   /** The first due time later than `after`; infinite when there is none. */
   next(after: number): number {
-    for (let from = after; ; ) {
+    for (let from = after; ;) {
       const day = Math.floor(from / DAY_MS)
       const due = this.nextAround(this.changeAround(day), from)
       const dayEnd = (day + 1) * DAY_MS
@@ -149,7 +149,7 @@ export class Timetable {
   newest(after: number, until: number): UnixMs | undefined {
     let found = this.next(after)
     if (found > until) return undefined
-    for (let end = until; this.next(found) <= end; ) {
+    for (let end = until; this.next(found) <= end;) {
       const middle = Math.floor((found + end) / 2)
       const later = this.next(middle)
       if (later <= end) found = later

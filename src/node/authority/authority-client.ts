@@ -198,7 +198,7 @@ export class AuthorityClient {
     until: number,
     attempt: (leader: PeerId, timeoutMs: number) => Promise<AuthorityReply>,
   ): Promise<AuthorityReply> {
-    for (let redirects = 0; ; ) {
+    for (let redirects = 0; ;) {
       if (this.stopped) throw new CodedError('node.stopping')
       const left = until - this.init.clock.now()
       if (left <= 0) throw new CodedError('authority.no_leader')

@@ -104,7 +104,7 @@ export class AuthorityRequestBatcher {
     for (const [leader, all] of this.waiting) {
       const waiting = this.answersItself(leader) ? all.splice(0, this.batchSize(all.length)) : all.splice(0)
       if (all.length === 0) this.waiting.delete(leader)
-      for (let first = 0; first < waiting.length; ) {
+      for (let first = 0; first < waiting.length;) {
         const end = endOfBatch(waiting, first)
         void this.send(leader, waiting.slice(first, end))
         first = end

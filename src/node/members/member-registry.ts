@@ -277,7 +277,7 @@ export class MemberRegistry {
   private dropUntrusted(): void {
     const size = this.entries.size
     const reporters = new Map(this.toldBy)
-    for (let isDropping = true; isDropping; ) {
+    for (let isDropping = true; isDropping;) {
       isDropping = false
       for (const [peer, reporter] of this.toldBy) {
         const facts = this.facts.get(peer)

@@ -131,7 +131,7 @@ export class AdminOrderSync {
     const lacking = registry.lackedBy(theirs).map(({ signed }) => signed)
     for (let at = 0; at < lacking.length; at += LIMITS.ordersPerMessageMax)
       await this.send(peer, lacking.slice(at, at + LIMITS.ordersPerMessageMax), false)
-    for (let more = registry.lacksSomeOf(theirs); more; ) {
+    for (let more = registry.lacksSomeOf(theirs); more;) {
       const answer = await rpc.request(peer, FETCH, { rows: packed(registry.rows()) }, TIMEOUT_MS)
       // Stop when no order was accepted, or the same rejected orders would be fetched forever.
       more = take(peer, answer.orders, 'exchanged') > 0 && answer.more

@@ -72,7 +72,7 @@ export class RosterExchange {
 
   private async pull(peer: PeerId): Promise<void> {
     try {
-      for (let more = true; more; ) {
+      for (let more = true; more;) {
         const list = this.registry.list()
         const request = { known: list.map(({ peer }) => peer), nodeIds: list.map(({ nodeId }) => nodeId) }
         const answer = await this.rpc.request(peer, LIST_ROSTER_REQUEST, request, TIMEOUT_MS)

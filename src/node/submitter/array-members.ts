@@ -109,7 +109,7 @@ export class TaskArrayDriver {
     if (array.isEnded) return
     for (let next = this.record.array?.next ?? 0; next <= last; next++) array.handle({ type: 'member-made' })
     for (const position of this.record.array?.open ?? []) void this.make(position, this.kindOfNext())
-    for (let isCancelled = false; !array.isEnded; ) {
+    for (let isCancelled = false; !array.isEnded;) {
       const updates = array.nextChange()
       if (this.record.cancelRequested && !isCancelled)
         for (const member of this.members) member.cancel(this.record.cancelledBy)
@@ -288,7 +288,7 @@ export class TaskArrayDriver {
   ): Promise<Submission | string | undefined> {
     const { tasks, folders, scheduler, isStopped } = this.context
     const taskId = deriveMemberTaskId(this.record.taskId, position)
-    for (let known = tasks.get(taskId); !isStopped(); ) {
+    for (let known = tasks.get(taskId); !isStopped();) {
       if (known !== undefined) return known
       try {
         const { folder } = this.record

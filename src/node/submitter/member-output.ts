@@ -89,7 +89,7 @@ export class ArrayMemberOutput {
       const notice = failureNotice(array, record)
       const { shard, offset } = await this.placeFor(array.taskId, position, end - begin + notice.length)
       const to = await this.logs.open(shardKey(array.taskId, shard))
-      for (let at = begin; at < end; ) {
+      for (let at = begin; at < end;) {
         at = await readNextLogPart(from, at, end, async (event) => {
           writes.push(event.type === 'output' ? to.append(event.stream, event.chunk) : to.skip(event.bytes))
         })
@@ -186,7 +186,7 @@ export class ArrayMemberOutput {
     if (from < begin) await report({ type: 'missing', bytes: begin - from })
     const log = await this.logs.open(shardKey(array, shard))
     const last = offset + end - begin
-    for (let at = offset + Math.max(0, from - begin); at < last; )
+    for (let at = offset + Math.max(0, from - begin); at < last;)
       at = await readNextLogPart(log, at, last, report)
   }
 
@@ -218,7 +218,7 @@ class IndexReader {
 
   async find(position: number): Promise<Entry | undefined> {
     let rest = Buffer.alloc(0)
-    for (let at = this.at; at < this.log.end; ) {
+    for (let at = this.at; at < this.log.end;) {
       const pieces = await this.log.read(at, LIMITS.outputReadBytesMax)
       if (pieces.length === 0) break
       for (const { offset, chunk } of pieces) {

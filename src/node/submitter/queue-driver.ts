@@ -230,7 +230,7 @@ export class QueueDriver {
     const stopTimer = scheduler.after(LIMITS.preparationAwaitedMs, () =>
       this.apply({ type: 'preparation-slow', preparation: first }),
     )
-    for (let preparation: Preparation | undefined = first; preparation !== undefined; ) {
+    for (let preparation: Preparation | undefined = first; preparation !== undefined;) {
       const before = preparation.status
       const isNew = before === first.status
       const status = await this.node.rpc

@@ -55,7 +55,7 @@ export class TaskInput {
 
   /** Resolves when the buffer has space for more. */
   private async write(chunk: Uint8Array): Promise<void> {
-    for (let rest = chunk; rest.length > 0 && !this.isClosed; ) {
+    for (let rest = chunk; rest.length > 0 && !this.isClosed;) {
       const part = rest.subarray(0, LIMITS.inputPieceBytesMax - this.gatheredBytes)
       rest = rest.subarray(part.length)
       this.gathered.push(part)

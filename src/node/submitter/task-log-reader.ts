@@ -99,7 +99,7 @@ export async function findTailOffset(
 /** Returns the start offsets of the last `count` lines between `from` and `end`. A trailing line feed does not start a new line. */
 async function lineStarts(log: ReadableLog, from: number, end: number, count: number): Promise<number[]> {
   const starts = from === 0 ? [0] : []
-  for (let at = from; at < end; ) {
+  for (let at = from; at < end;) {
     const pieces = await log.read(at, LIMITS.outputReadBytesMax)
     for (const { offset, chunk } of pieces) {
       for (let place = chunk.indexOf(LINE_FEED); place !== -1; place = chunk.indexOf(LINE_FEED, place + 1))

@@ -47,7 +47,7 @@ function readBytes(path: string, bytesMax: number): Buffer {
     if (size > bytesMax) throw tooLarge(`${size} bytes`)
     // Pipes and devices report no size, so also enforce the limit while reading.
     const pieces: Buffer[] = []
-    for (let bytes = 0; bytes <= bytesMax; ) {
+    for (let bytes = 0; bytes <= bytesMax;) {
       const piece = Buffer.allocUnsafe(PIECE_BYTES)
       const count = readSync(file, piece)
       if (count === 0) return Buffer.concat(pieces)

@@ -24,7 +24,7 @@ export async function openPeekableInput(descriptor: number): Promise<PeekableInp
 
 function take(descriptor: number, bytes: number): void {
   const buffer = Buffer.allocUnsafe(bytes)
-  for (let taken = 0; taken < bytes; ) {
+  for (let taken = 0; taken < bytes;) {
     const count = readSync(descriptor, buffer, 0, bytes - taken, null)
     if (count === 0) return
     taken += count

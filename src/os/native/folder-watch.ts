@@ -80,7 +80,7 @@ export class FolderWatch {
     const { buffer } = this
     const paths = new Set<string>()
     for (let bytes = this.fill(); bytes > 0; bytes = this.fill())
-      for (let at = 0; at < bytes; ) {
+      for (let at = 0; at < bytes;) {
         const end = at + HEADER_BYTES + buffer.readUInt32LE(at + 12)
         const name = buffer.toString('utf8', at + HEADER_BYTES, end).replace(/\0+$/, '')
         const path = this.interpret(buffer.readInt32LE(at), buffer.readUInt32LE(at + 4), name)

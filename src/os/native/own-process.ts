@@ -36,7 +36,7 @@ export class CurrentProcessSyscalls {
   /** Creates an in-memory file that stays open across `exec`, at offset 0. @returns its descriptor. */
   memoryFile(bytes: Uint8Array): number {
     const file = checked(this.library.func('memfd_create', 'int', ['str', 'uint'])('populi', 0))
-    for (let at = 0; at < bytes.length; ) at += writeSync(file, bytes, at, bytes.length - at, at)
+    for (let at = 0; at < bytes.length;) at += writeSync(file, bytes, at, bytes.length - at, at)
     return file
   }
 

@@ -153,7 +153,7 @@ export function replayQueue(jobs: readonly Job[], cards: readonly Card[]): Repla
   queue.forEach(close)
   const fastestFirst = (one: Card, other: Card): number => (other.speed ?? 0) - (one.speed ?? 0)
   let active = [...stints]
-  for (let now = NOW; now.ms < NEVER && stints.length < jobs.length + STARTS_MAX; ) {
+  for (let now = NOW; now.ms < NEVER && stints.length < jobs.length + STARTS_MAX;) {
     const { ms } = now
     active = active.filter(({ end }) => end.ms > ms)
     queue = queue.filter(({ left }) => left > 0)

@@ -20,7 +20,7 @@ test('pages of any size give the whole text', async () => {
     fc.property(texts, fc.integer({ min: 4, max: 9 }), (text, size) => {
       const bytes = Buffer.from(text)
       let read = ''
-      for (let from = 0; from < bytes.length; ) {
+      for (let from = 0; from < bytes.length;) {
         const page = decodeOutputPage(bytes.subarray(from, from + size), from, from + size >= bytes.length)
         read += page.text
         from = page.next

@@ -45,7 +45,7 @@ it('100,000 due times under changing leaders: none begins two runs, and each tha
     })
   const old: ScheduleCommand[] = []
   const couldRun: number[] = []
-  for (let time = START, latest = START; time < START + 100_100 * EVERY_MS; ) {
+  for (let time = START, latest = START; time < START + 100_100 * EVERY_MS;) {
     const isOutage = random.float() < 0.01
     time += random.integer(0, isOutage ? 40 * EVERY_MS : EVERY_MS)
     const now = time + random.integer(-30_000, 30_000)

@@ -26,7 +26,7 @@ test('frames survive however the connection cuts them; a cut last frame is no fr
 })
 
 async function* cut(bytes: Uint8Array, sizes: Iterator<number>): AsyncGenerator<Uint8Array> {
-  for (let start = 0; start < bytes.length; ) {
+  for (let start = 0; start < bytes.length;) {
     const size = Number(sizes.next().value)
     yield bytes.subarray(start, start + size)
     start += size

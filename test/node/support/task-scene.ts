@@ -119,7 +119,7 @@ export class TaskScene {
 export async function printed(submission: Submission, attempt?: number): Promise<string> {
   const log = await submission.log(attempt)
   let text = ''
-  for (let at = log.begin; at < log.end; ) {
+  for (let at = log.begin; at < log.end;) {
     const pieces = await log.read(at, LIMITS.outputReadBytesMax)
     for (const { chunk } of pieces) {
       text += new TextDecoder().decode(chunk)

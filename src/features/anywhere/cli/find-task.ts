@@ -89,7 +89,7 @@ export const listSweepParts = async (cli: Cli, array: TaskView): Promise<readonl
 /** The newest run of a member counts, unless it was cancelled. */
 async function findCountingRun(cli: Cli, newest: TaskView): Promise<TaskView> {
   let array: TaskView | undefined = newest
-  for (const seen = new Set<string>(); array && !array.array && !seen.has(array.taskId); ) {
+  for (const seen = new Set<string>(); array && !array.array && !seen.has(array.taskId);) {
     seen.add(array.taskId)
     const parent: TaskId | undefined = array.partOf ?? array.retryOf
     array = parent && (await cli.client.task(parent).catch(() => undefined))

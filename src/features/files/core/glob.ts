@@ -34,7 +34,7 @@ export function toByteString(text: string): string {
 /** Returns undefined for a pattern that never matches, such as one with an open bracket. */
 export function parseGlob(pattern: string): Glob | undefined {
   const steps: Step[] = []
-  for (let at = 0; at < pattern.length; ) {
+  for (let at = 0; at < pattern.length;) {
     const char = pattern.charAt(at)
     if (char === '*') {
       const end = endOfStars(pattern, at)

@@ -42,7 +42,7 @@ export async function askForProject(
   await person.tell(
     `\nWhat may your own machines also get for ${printable(formatPath(facts.folder, facts))}?\n`,
   )
-  for (let isChanged = true; ; ) {
+  for (let isChanged = true; ;) {
     const lines = isChanged ? renderQuestion(rows, selected, facts, { columns, showsAll }) : []
     await person.tell(lines.map((line) => `${printable(line)}\n`).join(''))
     const text = (await person.ask('Enter accepts; numbers change rows, or "none": '))

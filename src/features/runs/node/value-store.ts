@@ -100,7 +100,7 @@ export class ValueStore {
       (readPragma('page_count') - readPragma('freelist_count')) * readPragma('page_size')
     const oldest = `SELECT id, ended FROM runs ORDER BY ended LIMIT ${DELETED_AT_ONCE}`
     const remove = database.prepare('DELETE FROM runs WHERE id = ?')
-    for (let hasRemoved = true; hasRemoved; ) {
+    for (let hasRemoved = true; hasRemoved;) {
       const isFull = countBytes() > bytesMax
       hasRemoved = false
       for (const { id = null, ended } of database.prepare(oldest).iterate()) {

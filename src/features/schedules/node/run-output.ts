@@ -85,7 +85,7 @@ export class ScheduleRunLogReader {
     report: Report,
     signal: AbortSignal,
   ): Promise<void> {
-    for (let until: number | undefined; !signal.aborted; ) {
+    for (let until: number | undefined; !signal.aborted;) {
       const question = { taskId: id, tail: positions.get(id) ?? null }
       const { events, next, end } = await this.context.node.rpc.request(
         peer,

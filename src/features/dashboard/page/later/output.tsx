@@ -73,7 +73,7 @@ export async function downloadInPieces(
   read: (from: number) => Promise<PageCallResult<'output'>>,
 ): Promise<string> {
   const pieces: Uint8Array<ArrayBuffer>[] = []
-  for (let from: number | undefined = 0; from !== undefined; ) {
+  for (let from: number | undefined = 0; from !== undefined;) {
     const { value, failure }: PageCallResult<'output'> = await read(from)
     if (value === undefined) return formatErrorSentences(failure)
     pieces.push(base64ToBytes(value.base64))

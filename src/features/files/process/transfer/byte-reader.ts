@@ -96,7 +96,7 @@ export class ByteReader {
     if (length > max)
       throw malformedTransferError(`a message has ${length} bytes, and at most ${max} are allowed`)
     const payload = Buffer.allocUnsafe(length)
-    for (let at = 0; at < length; ) {
+    for (let at = 0; at < length;) {
       await this.wait(1)
       at += this.take(Math.min(length - at, this.available)).copy(payload, at)
     }

@@ -99,7 +99,7 @@ export class ReceivedFileWriter {
   private async receive(wanted: WantedFile, keepsOld: boolean, content: IncomingContent): Promise<void> {
     const { onBytes } = this.init
     const { size } = wanted.entry
-    for (let position = 0; position < size; ) {
+    for (let position = 0; position < size;) {
       const part = await content.next(size - position)
       if (part.kind === TRANSFER_MESSAGE.data) {
         this.hasChanged = true
@@ -163,7 +163,7 @@ export function chooseFileMode(
 }
 
 function writeAll(file: number, bytes: Uint8Array, position: number): void {
-  for (let at = 0; at < bytes.length; ) at += writeSync(file, bytes, at, bytes.length - at, position + at)
+  for (let at = 0; at < bytes.length;) at += writeSync(file, bytes, at, bytes.length - at, position + at)
 }
 
 function writeZeros(file: number, position: number, length: number): void {

@@ -100,7 +100,7 @@ function wrapOpenFile(file: number, entry: FileEntry, tolerates: Tolerance): Ope
   const path = toUserPath(entry.path)
   return {
     read: (into, position) => {
-      for (let at = 0; at < into.length; ) {
+      for (let at = 0; at < into.length;) {
         const bytes = wrapReadErrors(path, () => readSync(file, into, at, into.length - at, position + at))
         if (bytes === 0) throw new CodedError('files.changed', { path })
         at += bytes
