@@ -36,7 +36,7 @@ jobs:
     timeout-minutes: 180
     # The stages need Debian 12 and root, for namespaces and container engines.
     container:
-      image: node:22-bookworm
+      image: node:26-bookworm
       # An engine cannot keep its images on the overlay file system of the container, so /tmp is a volume.
       options: --privileged --init --volume /tmp
     steps:
@@ -49,9 +49,12 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
       - uses: actions/setup-go@v6
         with:
-          go-version: stable
+          go-version: "1.27"
           cache: false
       - name: .ci/run
         shell: bash

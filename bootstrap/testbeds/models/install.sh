@@ -26,6 +26,6 @@ if [ -z "${SHORT_RUN-}" ] && [ ! -x "$tools/ollama-new/bin/ollama-new" ]; then
     -ldflags='-s -w -X github.com/ollama/ollama/version.Version=0.40.4' github.com/ollama/ollama@v0.40.4
   mv "$tools/ollama-new/bin/ollama" "$tools/ollama-new/bin/ollama-new"
 fi
-python_package python openai==3.76.1 ollama==0.6.5
-npm install --silent --ignore-scripts --prefix "$tools" openai@7.79.0
-[ "${1:-}" != litellm ] || python_package litellm 'litellm[proxy]==1.108.22'
+python_package python openai==3.80.0 ollama==0.6.5
+npm install --silent --ignore-scripts --prefix "$tools" openai@7.83.0
+[ "${1:-}" != litellm ] || python_package litellm 'litellm[proxy]==1.117.1'
