@@ -53,7 +53,7 @@ async function bundleEntries(
     input,
     platform: 'node',
     // The oldest Node.js that `engines` in package.json accepts. It has no `using`.
-    transform: { target: 'node22.18' },
+    transform: { target: 'node26' },
     preserveEntrySignatures: 'allow-extension',
     external: ['koffi'],
     plugins: [databaseBinary],

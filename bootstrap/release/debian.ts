@@ -41,7 +41,7 @@ Version: ${version}
 Architecture: ${architecture}
 Maintainer: ${AUTHOR}
 Installed-Size: ${sizeKib}
-Depends: libc6 (>= 2.28), libgcc-s1 | libgcc1, libstdc++6 (>= 5.2)
+Depends: libatomic1, libc6 (>= 2.28), libgcc-s1 | libgcc1, libstdc++6 (>= 5.2)
 Recommends: bubblewrap
 Section: net
 Priority: optional

@@ -115,6 +115,11 @@ check_linux() {
     aarch64-64) platform=linux-arm64 debian=arm64 ;;
     *) fail "Populi Mesh needs a system for 64-bit x86 or ARM processors, and this one is for $(uname -m)." ;;
   esac
+  # Node.js needs it, and dpkg would replace a working program before it says so. Without a list of libraries, the trial start decides.
+  case $(PATH=$PATH:/sbin ldconfig -p 2>/dev/null) in
+    *libatomic.so.1*) ;;
+    *libc.so.6*) fail 'Populi Mesh needs the library libatomic, which this system does not have. As root, type: apt install libatomic1 (or dnf install libatomic)' ;;
+  esac
   # Synology has no getconf. There the trial start of the unpacked program decides.
   command -v getconf >/dev/null || return 0
   glibc=$(getconf GNU_LIBC_VERSION 2>/dev/null) ||

@@ -34,7 +34,7 @@ function runThread<Job, Result>(
       next()
     })
     worker.on('error', (error) => {
-      if (job !== undefined) error.message = `${nameOf(job)}: ${error.message}`
+      if (job !== undefined && Error.isError(error)) error.message = `${nameOf(job)}: ${error.message}`
       reject(error)
     })
     next()

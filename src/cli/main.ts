@@ -3,13 +3,12 @@
  * The entry point for the shell. It has no static imports and uses only old syntax, so that it can report a Node.js that is too old.
  * Without `--` in the shebang line, Node.js would take `--env-file` as its own option.
  */
-const NEEDED = [22, 18] as const
+const OLDEST_NODE = 26
 
 // Without a listener, SIGUSR1 opens a debugger, and rsync sends it to its transport. An old Node.js would refuse `--disable-sigusr1`.
 process.on('SIGUSR1', () => undefined)
 
-const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
-if (major > NEEDED[0] || (major === NEEDED[0] && minor >= NEEDED[1])) {
+if (Number.parseInt(process.versions.node, 10) >= OLDEST_NODE) {
   if (!printVersionIfAsked()) {
     keepCompiledCode()
     void import('./program.ts')
@@ -17,7 +16,7 @@ if (major > NEEDED[0] || (major === NEEDED[0] && minor >= NEEDED[1])) {
 } else {
   process.exitCode = 1
   process.stderr.write(
-    `populi needs Node.js ${NEEDED.join('.')} or newer, and ${process.execPath} is version ${process.versions.node}.\n`,
+    `populi needs Node.js ${OLDEST_NODE} or newer, and ${process.execPath} is version ${process.versions.node}.\n`,
   )
 }
 

@@ -1,16 +1,16 @@
 /**
- * Noise, without three avoidable costs per message of `@libp2p/noise` 17.0.3.
+ * Noise, without three avoidable costs per message of `@libp2p/noise`.
  *
- * *Writes.* The package passes each message to the connection in two parts, the length and the ciphertext, and
- * `@libp2p/tcp` writes each part separately. That makes two packets per message, and wakes the peer twice. Here all parts
- * leave in one system call, which saves three quarters of a leader's writes.
+ * *Writes.* The package passes each message to the connection in two parts, the length and the ciphertext.
+ * `@libp2p/tcp` joins parts only up to the socket's high-water mark. Here all parts leave in one system call, and the
+ * streams hear of `drain` only after real backpressure.
  *
  * *Reads.* After each message the decoder looks for another one, and a `RangeError` tells it that there is none.
  * Throwing it costs more than decrypting a small message, so nothing is thrown here. The package also copies each message
  * that arrived in several reads, as a target for the plain text that `node:crypto` never uses. That copy is left out.
  *
- * *Keys.* For large messages the package passes its key to `node:crypto` as bytes. Node 24 then throws and catches two
- * errors per message to find out that the bytes are not a `KeyObject`, which costs more than encrypting 1 KiB. So it
+ * *Keys.* For large messages the package passes its key to `node:crypto` as bytes. In Node 24, two errors per message
+ * were then thrown and caught to find out that the bytes are not a `KeyObject`, which cost more than encrypting 1 KiB. So it
  * gets a `KeyObject`.
  */
 import { createSecretKey, type KeyObject } from 'node:crypto'

@@ -1,15 +1,14 @@
 /**
  * Yamux with two corrections.
  *
- * *Failures.* `@libp2p/yamux` 8.0.3 announces a new stream in a microtask of its own (`onCreateStream`). If the socket
+ * *Failures.* `@libp2p/yamux` announces a new stream in a microtask of its own (`onCreateStream`). If the socket
  * fails between the call and that microtask, the write throws outside of every promise and ends the process. It is
  * enough that a peer is killed while a stream to it is being opened. So a write to a connection that is closed or
  * closing is dropped here. The `close` event follows in any case, and ends the muxer and its streams.
  *
- * *Window updates.* The same version sends a window update for every data frame that it has read, however small. That
- * is half of all frames, and each has to be encrypted and written, and wakes the peer. Here a stream sends an update when
- * half of its window is used, and doubles the window up to the package's maximum. The credit of our own protocols limits
- * the data in flight.
+ * *Window updates.* Each update has to be encrypted and written, and wakes the peer. The package enlarges a window only
+ * if it is used up within four round trips. Here a stream doubles its window whenever half of it is used, up to the
+ * package's maximum. The credit of our own protocols limits the data in flight.
  */
 import type { MessageStream, StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
 import { yamux } from '@libp2p/yamux'

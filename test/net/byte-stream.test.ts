@@ -19,6 +19,9 @@ async function connected(a: TestNode, b: TestNode): Promise<readonly [Duplex, Du
   return [await a.network.streams.open(b.peer, AbortSignal.timeout(120_000)), await arrived.promise]
 }
 
+/** A plain iteration would also destroy the other direction at its end. */
+const leftOpen = (stream: Duplex) => stream.iterator({ destroyOnReturn: false })
+
 const sum = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex')
 
 it('2 nodes: bytes arrive unchanged in both directions, far beyond the window', async () => {
@@ -44,7 +47,7 @@ it('2 nodes: one side ends its direction, and the other can still answer', async
   const { a, b } = await startPair()
   const [here, there] = await connected(a, b)
   here.end('question')
-  expect(await text(there)).toBe('question')
+  expect(await text(leftOpen(there))).toBe('question')
   there.end('answer')
   expect(await text(here)).toBe('answer')
 })
@@ -97,7 +100,7 @@ it('2 nodes: a reader that takes a whole full window at once gets the next one',
   const [here, there] = await connected(a, b)
   here.end(Buffer.alloc(MiB))
   await expect.poll(() => there.readableLength).toBe(LIMITS.streamWindowBytesMin)
-  expect((await buffer(there)).length).toBe(MiB)
+  expect((await buffer(leftOpen(there))).length).toBe(MiB)
   there.end()
   await buffer(here)
 })

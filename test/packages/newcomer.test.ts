@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest'
 import manifest from '../../package.json' with { type: 'json' }
-import { copySources, NPM_10 } from './support/build.ts'
+import { copySources } from './support/build.ts'
 import { blocker, unpackSystem } from './support/lab.ts'
 
 const run = promisify(execFile)
@@ -15,7 +15,7 @@ const ENTER = `mount --bind "$0" "$0" && cd "$0" && mount -t proc proc proc && m
   pivot_root . mnt && umount --lazy /mnt && exec setpriv --reuid=newcomer --regid=newcomer --init-groups --reset-env "$@"`
 
 describe.skipIf(blocker() !== undefined)(
-  'a plain user on a bare Debian, with Node.js 20, npm 10 and the sources of a zip file',
+  'a plain user on a bare Debian, with Node.js 26, npm 11 and the sources of a zip file',
   { timeout: 1_800_000 },
   () => {
     let system = ''
@@ -35,8 +35,8 @@ describe.skipIf(blocker() !== undefined)(
 
     beforeAll(async () => {
       system = await unpackSystem(inject('release'), ['newcomer'])
-      const node = `node-linux-${process.arch}@20.19.5`
-      await run('npm', ['install', '--ignore-scripts', '--prefix', join(system, 'opt'), node, NPM_10])
+      const node = `node-linux-${process.arch}@26.0.0`
+      await run('npm', ['install', '--ignore-scripts', '--prefix', join(system, 'opt'), node, 'npm@11'])
       await rm(join(system, 'usr/bin/dpkg-deb'))
       const certificates = process.env['NODE_EXTRA_CA_CERTS']
       for (const path of ['/etc/resolv.conf', '/etc/hosts', certificates ?? []].flat())
@@ -45,7 +45,7 @@ describe.skipIf(blocker() !== undefined)(
       copySources(join(system, 'home/newcomer/populi'))
       await run('chroot', [system, 'chown', '-R', 'newcomer:', '/home/newcomer'])
       expect(await type('command -v git cc make python3 dpkg-deb; node -v; npm -v')).toMatch(
-        /^v20\.\S+\n10\./,
+        /^v26\.\S+\n11\./,
       )
       await type('npm ci')
     })

@@ -9,7 +9,7 @@ import { promisify } from 'node:util'
 import { afterEach, beforeEach, expect, inject, test } from 'vitest'
 import manifest from '../../package.json' with { type: 'json' }
 
-const OLDEST_NODE = `${manifest.engines.node.replace('>=', '')}.0`
+const OLDEST_NODE = `${manifest.engines.node.replace('>=', '')}.0.0`
 
 const run = promisify(execFile)
 const nodes: ChildProcess[] = []

@@ -111,7 +111,9 @@ const askAll = (client: ControlClient): readonly (() => Promise<unknown>)[] => [
 function shortened(message: string, chars: number): string {
   const [head = '', ...body] = message.split('\r\n\r\n')
   const type = /content-type: (\S+)/.exec(head)?.[1] ?? ''
-  const visible = JSON.stringify(body.join('\r\n\r\n').slice(0, chars).replaceAll('"', "'")).slice(1, -1)
+  // Node.js decides how many writes one chunk has, so its size is left out.
+  const content = body.join('\r\n\r\n').replace(/^[\da-f]+\r\n/, '')
+  const visible = JSON.stringify(content.slice(0, chars).replaceAll('"', "'")).slice(1, -1)
   return [head.split('\r\n')[0]?.replace(/ ?HTTP\/1.1 ?/, ''), type, visible].filter(Boolean).join(' ')
 }
 

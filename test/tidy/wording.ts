@@ -26,9 +26,7 @@ export const checkCode = (files: readonly TextFile[]): Finding[] =>
 
 /** What would tie the repository to the machine or the network where it was written. */
 export function checkPortable(files: readonly TextFile[], placesHere: readonly string[]): Finding[] {
-  const places = placesHere.map(
-    (place) => new RegExp(`(?<![\\w./~-])${place.replace(/[.*+?^${}()|[\]\\]/g, '\\$&')}/`),
-  )
+  const places = placesHere.map((place) => new RegExp(`(?<![\\w./~-])${RegExp.escape(place)}/`))
   return files.flatMap((file) => [
     ...places.flatMap((place) => matchingLines(file, place, 'a path of this machine')),
     ...matchingLines(

@@ -180,7 +180,7 @@ export class TrainingMetricParser {
 
 /** Finds metrics such as `loss=0.31`, `'eval_loss': 0.31`, `val loss 0.31`, `val_f1 0.8` or `Epoch [3/10]`. */
 function buildPrintedRowParser(wanted: string | undefined): (line: string) => Row {
-  const others = ['grad_norm', ...(wanted ? [wanted.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')] : [])].join('|')
+  const others = ['grad_norm', ...(wanted ? [RegExp.escape(wanted)] : [])].join('|')
   const hasName = new RegExp(`loss|acc|val|test|${others}`, 'i')
   const printed = new RegExp(
     String.raw`(?<![\w/-])(${SPLIT})(${LOSS}|${others}|${BARE_NAME})${SEPARATOR}(${NUMBER})`,

@@ -225,6 +225,11 @@ test.for([
     '[ "$1" = LONG_BIT ] && echo 64 || echo glibc 2.27',
     /glibc 2\.28 or newer, and this system has 2\.27/,
   ],
+  [
+    'ldconfig',
+    'echo "libc.so.6 (libc6,x86-64) => /lib/x86_64-linux-gnu/libc.so.6"',
+    /needs the library libatomic.*apt install libatomic1/,
+  ],
 ] as const)('a system that cannot run it gets one sentence: %s %s', async ([tool, script, sentence]) => {
   await pretend(tool, script)
   const { code, printed } = await install(await release('1.0.0'))

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { KiB, LIMITS } from '../../../src/base/index.ts'
 import { spliceConnections } from '../../../src/node/peers/connect-ends.ts'
 
-const turn = (): Promise<void> => new Promise(setImmediate)
+const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
 /** Two joined connections. `writes` has the size of each write to the second one, which ends only while it is not stalled. */
 function joined() {

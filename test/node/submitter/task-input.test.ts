@@ -5,7 +5,7 @@ import { TaskInput } from '../../../src/node/submitter/task-input.ts'
 import { AttemptInput } from '../../../src/node/worker/attempt-input.ts'
 
 const { inputPieceBytesMax: PIECE, inputWindowBytesMax: WINDOW, inputPeekBytesMax: PEEK } = LIMITS
-const turn = (): Promise<void> => new Promise(setImmediate)
+const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
 /** Input of these sizes on its way to a worker whose command has read nothing. */
 async function sending(sizes: readonly number[]) {

@@ -20,12 +20,8 @@ export const ROOT = join(import.meta.dirname, '../../..')
 
 const run = promisify(execFile)
 
-/** Node.js 20 and 22 bring this npm, so the tests build with it. */
-export const NPM_10 = 'npm@10.9.4'
-
 export async function buildRelease(root: string, out: string, ...options: readonly string[]): Promise<void> {
-  const release = ['npm', 'run', 'release', '--', '--out', out, ...options]
-  await run('npx', ['--yes', `--package=${NPM_10}`, '--', ...release], { cwd: root, maxBuffer: 2 ** 26 })
+  await run('npm', ['run', 'release', '--', '--out', out, ...options], { cwd: root, maxBuffer: 2 ** 26 })
 }
 
 /** Copies what a zip file of the repository has. */

@@ -11,7 +11,16 @@ import { vi } from 'vitest'
 
 const run = promisify(execFile)
 
-const PACKAGES = ['systemd-sysv', 'dbus', 'dbus-user-session', 'libpam-systemd', 'busybox', 'sudo', 'tmux']
+const PACKAGES = [
+  'systemd-sysv',
+  'dbus',
+  'dbus-user-session',
+  'libpam-systemd',
+  'libatomic1',
+  'busybox',
+  'sudo',
+  'tmux',
+]
 /**
  * Later runs take the system from here, because making it downloads 50 MB and takes a minute. The name lists the packages, so that a change
  * of them makes another system.

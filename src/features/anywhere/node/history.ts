@@ -116,35 +116,32 @@ export class TaskHistory {
     const earliest = database
       .prepare('SELECT id, ended FROM tasks ORDER BY key LIMIT ?')
       .all(2 * this.untrimmed)
-    const remove = database.prepare('DELETE FROM tasks WHERE id = ?')
+    const remove = prepareWithBigInts(database, 'DELETE FROM tasks WHERE id = ?')
     for (const { id = null, ended } of earliest) if (this.isExpired(Number(ended))) remove.run(id)
     // Array members have a separate limit, so that one large array cannot evict all other tasks.
     for (const kind of ['part_of IS NULL', 'part_of IS NOT NULL']) {
       const first = `SELECT key FROM tasks WHERE ${kind} ORDER BY key DESC LIMIT 1 OFFSET ?`
-      database.prepare(`DELETE FROM tasks WHERE ${kind} AND key <= (${first})`).run(tasksMax)
+      prepareWithBigInts(database, `DELETE FROM tasks WHERE ${kind} AND key <= (${first})`).run(tasksMax)
     }
     this.untrimmed = 0
   }
 }
 
-/** Reads keys as bigints, because from the year 2039 they do not fit into a `number`. */
-function prepareWithBigInts(database: DatabaseSync, sql: string): StatementSync {
-  const statement = database.prepare(sql)
-  statement.setReadBigInts(true)
-  return statement
-}
+/** Reads keys as bigints, because from the year 2039 they do not fit into a `number`. Each `run` reads the last inserted key too. */
+const prepareWithBigInts = (database: DatabaseSync, sql: string): StatementSync =>
+  database.prepare(sql, { readBigInts: true })
 
 const firstKeyAt = (unixMs: number): bigint => BigInt(Math.floor(unixMs)) * BigInt(KEYS_PER_MS)
 
 function insert(database: DatabaseSync, tasks: readonly TaskView[]): void {
-  const remove = database.prepare('DELETE FROM tasks WHERE id = ?')
+  const remove = prepareWithBigInts(database, 'DELETE FROM tasks WHERE id = ?')
   const nextKey = prepareWithBigInts(
     database,
     'SELECT coalesce(max(key) + 1, :first) AS key FROM tasks WHERE key >= :first AND key < :end',
   )
-  const row = database.prepare('INSERT INTO tasks VALUES (?, ?, ?, ?, ?, ?, ?, ?)')
-  const view = database.prepare('INSERT INTO views VALUES (?, ?)')
-  const words = database.prepare('INSERT INTO words (rowid, text) VALUES (?, ?)')
+  const row = prepareWithBigInts(database, 'INSERT INTO tasks VALUES (?, ?, ?, ?, ?, ?, ?, ?)')
+  const view = prepareWithBigInts(database, 'INSERT INTO views VALUES (?, ?)')
+  const words = prepareWithBigInts(database, 'INSERT INTO words (rowid, text) VALUES (?, ?)')
   for (const task of tasks.map(abridgeTaskView)) {
     const { taskId, createdUnixMs, endedUnixMs = createdUnixMs, state, partOf = null } = task
     remove.run(taskId)

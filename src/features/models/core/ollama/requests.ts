@@ -52,7 +52,10 @@ const optionsSchema = z.object({
 const common = z.object({
   stream: flag,
   format: z
-    .union([z.enum(['', 'json']), passthroughObjectSchema], 'expected "json" or a JSON schema')
+    .custom<'' | 'json' | z.infer<typeof passthroughObjectSchema>>(
+      (value) => value === '' || value === 'json' || passthroughObjectSchema.safeParse(value).success,
+      'expected "json" or a JSON schema',
+    )
     .nullish(),
   think: z
     .union([z.boolean(), z.enum(['low', 'medium', 'high', 'max'])], 'expected a boolean or a level')
