@@ -83,7 +83,7 @@ export const NOTICES = {
     'files.restarted': '{task} was restarted{detail}',
     'files.checkpoints_unused': 'these checkpoints {cause}: {paths}',
     'files.checkpoints_downloaded':
-      'its checkpoints were downloaded: {paths}; `populi retry {task}` begins with them',
+      'downloaded as of its last checkpoint: {paths}; `populi retry {task}` begins with them',
     'files.folder_replaced':
       'the folder was replaced after the submission, and the results are in the new one at that path',
     'files.deduplicated':

@@ -80,7 +80,7 @@ describe('2 nodes: nothing is lost', () => {
     await mesh.get('attic').end('SIGKILL')
     try {
       const { err } = await user.type(`populi cancel --force ${id}; populi wait ${id}`)
-      expect(err).toContain('its checkpoints were downloaded: runs/v0/ckpt/e2')
+      expect(err).toContain('downloaded as of its last checkpoint: runs/v0/events, runs/v0/ckpt/e2')
       expect(await user.out('ls runs/v0/ckpt')).toBe('e2')
     } finally {
       await mesh.get('attic').up()

@@ -24,7 +24,7 @@ const TESTED_BY: Partial<Record<NoticeCode, readonly [file: string, expected: st
   'files.follows_edits': ['e2e/experiments', 'when its turn comes'],
   'files.restarted': ['e2e/experiments', 'was restarted on attic'],
   'files.checkpoints_unused': ['features/files/process/damage', 'files.checkpoints_unused'],
-  'files.checkpoints_downloaded': ['e2e/results', 'its checkpoints were downloaded'],
+  'files.checkpoints_downloaded': ['e2e/results', 'downloaded as of its last checkpoint'],
   'files.repaired': ['features/files/process/damage', 'were restored from the store:'],
   'files.decomposed': ['e2e/experiments', '/NFD'],
   'files.old_node': ['features/files/node/task-inputs', 'files.old_node'],
