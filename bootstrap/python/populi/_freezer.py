@@ -205,6 +205,9 @@ class Freezer:
         newest, value = self._newest.get(variable.key), variable.read()
         if newest is None or len(newest.value) != len(value) or self._written.get(variable.key):
             return False
+        # A class that is defined again has the keys of the old one, and may share its constants.
+        if isinstance(variable.holder, type) and variable.holder is not newest.variable.holder:
+            return False
         return all(map(operator.is_, newest.value, value))
 
     def _add(
