@@ -2,7 +2,7 @@
 # Lint, format and types of the Python package, of the examples, and of the launcher of `--ray`. With --write, it first repairs what ruff can.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
-tools=../../node_modules/.cache/python/bin
+tools=$(cd ../.. && pwd)/node_modules/.cache/python/bin
 launcher=../../src/features/ray/node/launcher.py
 sources=(--config pyproject.toml . "$launcher" ../examples ../testbeds/torch/pause ../testbeds/ray ../../test/e2e/python ../../test/features/mcp)
 

@@ -73,7 +73,7 @@ it('2 machines: a connection behaves as over plain TCP: halves, resets, slow rea
 
   const [asking, answering] = await pair()
   asking.end('question')
-  expect(await text(answering)).toBe('question')
+  expect(await text(answering.iterator({ destroyOnReturn: false }))).toBe('question')
   answering.end('answer')
   expect(await text(asking)).toBe('answer')
 
