@@ -4,21 +4,17 @@
  */
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { globSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { request } from 'node:http'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { expect, it, onTestFinished } from 'vitest'
-import { PYTHON } from '../../bootstrap/python/environment.ts'
 import { EngineLab, LAB_UID, labBlocker } from '../../bootstrap/testbeds/containers/engine-lab.ts'
 import { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
 import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
 
-/** The lab's account may be unable to reach the interpreter of the environment, so it runs Debian's with the same packages. */
-const [PYTHONPATH] = globSync(join(PYTHON, '../../lib/python*/site-packages'))
-const hasJupyter =
-  spawnSync('/usr/bin/python3', ['-c', 'import jupyter_server.serverapp'], { env: { PYTHONPATH } }).status ===
-  0
+/** Debian's python3-jupyter-server, because the lab's account may be unable to reach another interpreter. */
+const hasJupyter = spawnSync('/usr/bin/python3', ['-c', 'import jupyter_server.serverapp']).status === 0
 const LOOP_DISK = new URL('../../bootstrap/testbeds/power/loop-disk.ts', import.meta.url).href
 const PATIENT = { timeout: 300_000, interval: 200 }
 const BROKEN_UPDATE = 4
@@ -67,10 +63,7 @@ it.runIf(labBlocker() === undefined && hasJupyter)(
       write('box/cgi-bin/rows', CGI.replace('VERSION', version))
       write('box/start', `${tail}exec httpd -f -p 127.0.0.1:8002`)
       write('lab/version', version)
-      write(
-        'lab/start',
-        `${tail}PYTHONPATH=${PYTHONPATH} exec python3 -m jupyter_server --port 8003 --IdentityProvider.token=test`,
-      )
+      write('lab/start', `${tail}exec /usr/bin/python3 -m jupyter_server --port 8003 --ServerApp.token=test`)
     }
     edit('v0')
     await lab.give(work)
