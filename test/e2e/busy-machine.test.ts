@@ -42,12 +42,12 @@ it('2 real nodes: a command starts with a higher OOM score than the node, which 
     .toBeGreaterThan(0)
 })
 
-it('2 real nodes: logs waits for a machine that is so slow that it counts as dead', NIGHTLY, async () => {
+it('2 real nodes: logs waits for a machine that is too slow for a list of tasks', NIGHTLY, async () => {
   const id = await submit(['--name', 'train'])
   desk.signal('SIGSTOP')
   onTestFinished(() => desk.signal('SIGCONT'))
   const answers = Promise.all([id, 'train'].map((typed) => nas.call(['logs', typed])))
-  await expect.poll(() => nas.cli(['nodes'])).toMatch(/desk +dead/)
+  expect((await nas.call(['tasks', '--mesh'])).err).toMatch(/desk are missing/)
   desk.signal('SIGCONT')
   expect(await answers).toMatchObject([{ out: 'begun\n', err: '' }, { out: 'begun\n' }])
 })

@@ -30,3 +30,25 @@ test('a machine may take half a minute for each answer, but not more than the li
   expect(await lookUp(() => 30)).toBe('found')
   expect(await lookUp(() => 50)).toBe('given up after 46 s')
 })
+
+test.each([
+  ['stays open', true, 30_000, true],
+  ['has closed', false, 30_000, false],
+  ['stays open, but beyond the limit', true, 50_000, false],
+])('whether a dead machine may only be busy, if its connection %s', (_, isConnected, silentMs, mayBeBusy) => {
+  const time = new VirtualTime()
+  const desk = Object('desk')
+  const membership = {
+    member: () => ({ status: 'dead', lastSeen: time.now() - silentMs }),
+    watch: (onChange: (peer: string) => void) => onChange(desk),
+  }
+  const host = {
+    scheduler: time,
+    node: { membership, rpc: { handle: () => undefined } },
+    network: { isConnected: () => isConnected },
+    onStop: () => undefined,
+  }
+  const lookup = new MeshTaskLookup(Object(host), Object({}))
+  lookup.start()
+  expect(lookup.noteUnanswered(desk)).toBe(mayBeBusy)
+})
