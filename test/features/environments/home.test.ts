@@ -620,7 +620,9 @@ test.each([
   )
 })
 
-test.each([
+const hasGit = spawnSync('git', ['--version']).status === 0
+
+test.runIf(hasGit).each([
   ['node_modules/a/index.js', false],
   ['node_modules/@a/b/index.js', false],
   ['node_modules/a.js', false],

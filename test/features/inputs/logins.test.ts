@@ -90,7 +90,9 @@ test.each<[string, Texts, Texts, Texts]>([
   )
 })
 
-test.each([
+const hasPython = spawnSync('python3', ['--version']).status === 0
+
+test.runIf(hasPython).each([
   ['accelerate launch t.py', 'launch --added t.py'],
   ['accelerate-launch --multi_gpu t.py --config_file c', '--added --multi_gpu t.py --config_file c'],
   ['accelerate launch -m t --cpu', 'launch --added -m t --cpu'],

@@ -1,4 +1,4 @@
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { statSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
@@ -22,28 +22,33 @@ with open("mapped.npy", "wb") as file: file.write(b"\\x93NUMPY\\x01\\x00" + stru
 with open("raw", "wb") as file: file.write(bytes(400))
 `
 
-test('files that Python has written are told from their first three quarters, and other formats are not judged', () => {
-  const cwd = temporaryFolder()
-  execFileSync('python3', ['-c', WRITE], { cwd })
-  const readBeforeAndAfterCut = (name: string) => {
-    const location = join(cwd, name)
-    const before = readCheckpointForm(location)
-    truncateSync(location, Math.floor(statSync(location).size * 0.75))
-    return `${before} ${readCheckpointForm(location)}`
-  }
-  const expected = {
-    'last.pt': 'terminated cut',
-    'state.pkl': 'terminated undefined',
-    'state.json': 'whole cut',
-    'rows.json': 'undefined cut',
-    'model.safetensors': 'whole cut',
-    'w.npy': 'whole cut',
-    'one.npy': 'whole cut',
-    'objects.npy': 'undefined undefined',
-    'mapped.npy': 'undefined cut',
-    raw: 'undefined undefined',
-  }
-  expect(
-    Object.fromEntries(Object.keys(expected).map((name) => [name, readBeforeAndAfterCut(name)])),
-  ).toEqual(expected)
-})
+const hasPython = spawnSync('python3', ['--version']).status === 0
+
+test.runIf(hasPython)(
+  'files that Python has written are told from their first three quarters, and other formats are not judged',
+  () => {
+    const cwd = temporaryFolder()
+    execFileSync('python3', ['-c', WRITE], { cwd })
+    const readBeforeAndAfterCut = (name: string) => {
+      const location = join(cwd, name)
+      const before = readCheckpointForm(location)
+      truncateSync(location, Math.floor(statSync(location).size * 0.75))
+      return `${before} ${readCheckpointForm(location)}`
+    }
+    const expected = {
+      'last.pt': 'terminated cut',
+      'state.pkl': 'terminated undefined',
+      'state.json': 'whole cut',
+      'rows.json': 'undefined cut',
+      'model.safetensors': 'whole cut',
+      'w.npy': 'whole cut',
+      'one.npy': 'whole cut',
+      'objects.npy': 'undefined undefined',
+      'mapped.npy': 'undefined cut',
+      raw: 'undefined undefined',
+    }
+    expect(
+      Object.fromEntries(Object.keys(expected).map((name) => [name, readBeforeAndAfterCut(name)])),
+    ).toEqual(expected)
+  },
+)
