@@ -152,6 +152,21 @@ test('an earlier run is scaled by the card, and counts no more once the task is 
   expect([slow, next].map((one) => summarize(one))).toEqual(['-, -', '-, -'])
 })
 
+test('a time that depends on the limit of a task without an estimate is never called an estimate', async () => {
+  await start({ desk: [300] })
+  await untilEnded(await submit('desk', 60_000))
+  const short = await submit('desk', 1e6, { timeoutMs: 8000 })
+  const known = await submit('desk', 60_000)
+  const long = await submit('desk', 2e6, { timeoutMs: 600_000 })
+  const last = await submit('desk', 60_000)
+  expect([short, known, long, last].map((one) => summarize(one))).toEqual([
+    '-, latest 10',
+    'latest 10, about 70',
+    'about 70, -',
+    '-, -',
+  ])
+})
+
 test('a later task for two GPUs does not change the latest start of the task that is next', async () => {
   await start({ desk: [300, 300], notebook: [] })
   for (const ms of [1e6, 2e6]) await submit('desk', ms, { timeoutMs: 100_000 })

@@ -11,6 +11,7 @@ import {
   listTurns,
   type Moment,
   NEVER,
+  type Replay,
   replayQueue,
   UNKNOWN,
 } from './replay.ts'
@@ -128,6 +129,25 @@ function smoothArrayEnds(
   )
 }
 
+/** The part of an estimate that may come from time limits. */
+const LIMITS_PART_MAX = 0.2
+
+/** A limit says little about a duration. So a time is no estimate if it needs limits to exist, and is much earlier when their tasks end at once. */
+function buildLimitCheck(
+  jobs: readonly Job[],
+  cards: readonly Card[],
+): (ms: number, read: (replay: Replay) => Moment | undefined) => boolean {
+  if (jobs.every(({ limitMs, deadlineInMs }) => (limitMs ?? deadlineInMs) === undefined)) return () => false
+  const assume = (assumedMs: number): Replay =>
+    replayQueue(
+      jobs.map((job) => ({ ...job, assumedMs })),
+      cards,
+    )
+  const [soonest, endless] = [assume(0), assume(NEVER)]
+  return (ms, read) =>
+    (read(endless) ?? UNKNOWN).ms === NEVER && (read(soonest) ?? UNKNOWN).ms < ms * (1 - LIMITS_PART_MAX)
+}
+
 export function forecastQueue(input: ForecastInput): Forecast {
   const { now, outlooks } = input
   const cards = listCards(input.members)
@@ -135,13 +155,18 @@ export function forecastQueue(input: ForecastInput): Forecast {
   const jobs = all.slice(0, JOBS_MAX)
   const isComplete =
     input.isComplete && all.length === jobs.length && !outlooks.some(({ outlook }) => outlook.isPartial)
-  const { stints, ends } = replayQueue(jobs, cards)
+  const replay = replayQueue(jobs, cards)
+  const restsOnLimits = buildLimitCheck(jobs, cards)
   const smoothed = smoothArrayEnds(input, cards, jobs)
   const bounds = computeBounds(jobs, isComplete)
   const toTime = (ms: number, kind: ExpectedTime['kind']): ExpectedTime | undefined =>
     ms > 0 && ms < HORIZON_MS ? { unixMs: unixMs(Math.round(now + ms)), kind } : undefined
-  const choose = ({ ms, isEstimate }: Moment = UNKNOWN, latestMs = NEVER): ExpectedTime | undefined =>
-    isEstimate && ms < latestMs ? toTime(ms, 'about') : toTime(latestMs, 'latest')
+  const choose = (
+    read: (replay: Replay) => Moment | undefined,
+    latestMs = NEVER,
+    { ms, isEstimate } = read(replay) ?? UNKNOWN,
+  ): ExpectedTime | undefined =>
+    isEstimate && ms < latestMs && !restsOnLimits(ms, read) ? toTime(ms, 'about') : toTime(latestMs, 'latest')
 
   const turns = listTurns(jobs)
   const inLine = turns.filter(
@@ -150,14 +175,15 @@ export function forecastQueue(input: ForecastInput): Forecast {
   const describe = (job: Job): readonly TaskForecast[] => {
     const { taskId, partOf, array, deadlineInMs = NEVER } = job
     const { startMs, endMs } = bounds.get(taskId) ?? {}
-    const first =
-      countLeft(job) > 0 ? choose(stints.find((one) => one.job === job)?.start, startMs) : undefined
+    const readStart = ({ stints }: Replay): Moment | undefined =>
+      stints.find((one) => one.job.taskId === taskId)?.start
+    const first = countLeft(job) > 0 ? choose(readStart, startMs) : undefined
     const start = first && first.unixMs < now + deadlineInMs ? first : undefined
     const at = inLine.indexOf(job)
     const ahead =
       at < 0 || !isComplete ? undefined : inLine.slice(0, at).filter((one) => competes(one, job)).length
     const hasBegun = array !== undefined && array.left < array.progress.size
-    const end = choose(smoothed.get(taskId) ?? ends.get(taskId), endMs)
+    const end = choose(({ ends }) => ends.get(taskId), endMs, smoothed.get(taskId))
     return [
       { taskId, partOf, start: hasBegun ? undefined : start, end, ahead, progress: array?.progress },
       ...(array?.waiting ?? []).map((member, place) => ({
@@ -177,7 +203,7 @@ export function forecastQueue(input: ForecastInput): Forecast {
 
   const spans = cards.flatMap((card) => {
     const row: GpuSpan[] = []
-    for (const { job, start, end } of stints.filter((one) => one.cards.includes(card))) {
+    for (const { job, start, end } of replay.stints.filter((one) => one.cards.includes(card))) {
       const { taskId, inStateMs } = job
       const isRunning = job.state === 'running'
       const latestMs = bounds.get(taskId)?.endMs ?? NEVER

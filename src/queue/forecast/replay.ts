@@ -22,6 +22,8 @@ export interface Card {
 export interface Job extends OutlookTask {
   /** The GPUs that it has, or can use. */
   readonly cards: readonly Card[]
+  /** Without an estimate, it is played as running for this instead of its time limit. */
+  readonly assumedMs?: number
 }
 
 export interface Moment {
@@ -58,7 +60,8 @@ function planStint(job: Job, cards: readonly Card[], start: Moment, times = 1): 
   const speed = speeds.length === 0 ? undefined : Math.min(...speeds)
   const expectedMs = ((job.duration && estimateDurationMs(job.duration, { ranMs, speed })) ?? NEVER) - ranMs
   const limitMs = job.state === 'running' ? computeRestMs(job) : (job.limitMs ?? NEVER)
-  const ms = start.ms + times * Math.max(1, Math.min(expectedMs, limitMs))
+  const assumedMs = expectedMs === NEVER && limitMs < NEVER ? job.assumedMs : undefined
+  const ms = start.ms + times * Math.max(1, assumedMs ?? Math.min(expectedMs, limitMs))
   return { job, cards, start, end: { ms, isEstimate: start.isEstimate || expectedMs < NEVER } }
 }
 
@@ -115,7 +118,7 @@ export function listTurns(jobs: readonly Job[]): readonly Job[] {
   )
 }
 
-interface Replay {
+export interface Replay {
   readonly stints: readonly Stint[]
   /** The ends of the tasks and arrays whose runs all have a start. */
   readonly ends: ReadonlyMap<TaskId, Moment>
