@@ -65,6 +65,7 @@ function listClaimingTasks(view: QueueView, { waiting, choice }: PlacementTurn):
       const chosen = view.state.preemptions.get(id)
       const isOrdered = chosen?.isOrdered && chosen.peer === peer
       return {
+        ...(id === record.taskId && record.starts > 0 && { hasRun: true }),
         isPreparing: letsOthersPass(view, record, choice, peer),
         ...(timeoutMs && { timeoutMs, graceMs: readGraceMs(record.work, record.demand.resources) }),
         ...(record.demand.preempts &&

@@ -28,6 +28,7 @@ const claimSchema = z.object({
       timeoutMs: z.number().positive().optional(),
       graceMs: z.number().nonnegative().optional(),
       preemption: z.enum(['wanted', 'ordered']).optional(),
+      hasRun: z.boolean().optional(),
     })
     .optional(),
 })

@@ -35,6 +35,8 @@ interface GpuRequest {
   readonly usedElsewhere?: number
   /** Orders the tasks of one share, the lowest first. */
   readonly rank?: number
+  /** The claim of a preempted task is new, but the task came before those that its share has at a keeper. */
+  readonly hasRun?: boolean | undefined
   /** No GPU stays idle for it here, because another machine holds some back. */
   readonly drainsElsewhere?: boolean | undefined
   /** It keeps its place, but cannot start yet. */
@@ -337,10 +339,11 @@ export class ReservationQueue {
     const keys = new Map(
       tickets.map((ticket) => {
         const isCalled = called.some((one) => one === ticket || isEqualAndEarlier(ticket, one))
-        const { priority, turn, gpus: { share = '', rank = LAST } = {} } = ticket
+        const { priority, turn, gpus: { share = '', rank = LAST, hasRun } = {} } = ticket
         const count = used.get(share) ?? 0
         if (countsAhead) used.set(share, count + (ticket.gpus?.resources.gpus ?? 0))
-        return [ticket, [-priority, Number(!isCalled), count, this.lastTurns.get(share) ?? 0, rank, turn]]
+        const lastTurn = this.lastTurns.get(share) ?? 0
+        return [ticket, [-priority, Number(!isCalled), count, lastTurn, rank, Number(!hasRun), turn]]
       }),
     )
     return tickets.sort((one, other) => compareKeys(keys.get(one), keys.get(other)))

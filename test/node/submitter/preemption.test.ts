@@ -122,6 +122,16 @@ test('Q1: of four tasks on two machines, the one with the newest checkpoint leav
   )
 })
 
+test('a preempted task comes back before a task that its share has at another machine', async () => {
+  await start({ desk: 1, notebook: 0, nas: 0 })
+  const [running] = await occupy({ session: 'ann' })
+  const later = submit(1000, { session: 'ann', from: 'nas' })
+  await mesh.time.run(3000)
+  submit(1000, { preempts: true })
+  await untilStarted(running, 2)
+  expect(listSpans(later)).toEqual([])
+})
+
 test('Q1: without the option the waiting line names it, and that command starts the task', async () => {
   await start({ desk: 1, notebook: 0 })
   const [running] = await occupy({})
