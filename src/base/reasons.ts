@@ -595,7 +595,7 @@ export const REASONS = {
     'check its results, or repeat it with `populi retry ID`',
   ),
   gpu_unused: reason(
-    'the command has held a GPU for a minute without using it',
+    'the command has held a GPU for over a minute without using it',
     'check that the program selects the GPU and that its packages are built for it, or ask for none',
   ),
   gpu_partly_used: reason(

@@ -22,7 +22,7 @@ interface GpuUseMonitorInit {
 
 /** A command with more processes has workers that have loaded the same libraries. */
 const INSPECTED_PROCESSES_MAX = 16
-const NO_LOAD = `it has opened a GPU, on which the driver has measured no load for ${LIMITS.unloadedGpuMsMax / 60_000} minutes. Check that the model and its data are moved there`
+const NO_LOAD = `it has opened a GPU, but the driver measures no load there. Check that the model and its data are moved there`
 
 export class GpuUseMonitor {
   private readonly init: GpuUseMonitorInit

@@ -149,7 +149,7 @@ const folder = mkdtempSync(join(tmpdir(), 'populi-names-'))
 afterAll(() => rmSync(folder, { recursive: true }))
 
 /** A node with the real resolver, which refuses every change. `asked` gets all that the command sends after the lookup. */
-function createNode(tasks: readonly TaskView[], asked: unknown[]): Setup {
+function createNode(tasks: readonly TaskView[], asked: unknown[], unasked: unknown[] = []): Setup {
   const control = new FakeControl()
   const sources = createNameSources(
     [
@@ -166,7 +166,7 @@ function createNode(tasks: readonly TaskView[], asked: unknown[]): Setup {
     DESK,
   )
   const answer = async (name: string, args: unknown[]): Promise<unknown> => {
-    if (name === 'findTask') return findTask(sources, args[0] as TaskLookupRequest)
+    if (name === 'findTask') return { ...(await findTask(sources, args[0] as TaskLookupRequest)), unasked }
     asked.push(args)
     if (name === 'searchTasks') return sources.search({ ...(args[0] as TaskQuery), states: [] })
     if (name === 'status') return { ...(await control.status()), version: '99.0.0' }
@@ -228,6 +228,16 @@ describe.for(MESHES)('a task that was typed %s', ([, typed, tasks, forOwn, forRe
       ) ?? [],
     ).toEqual(told ? [told] : [])
   })
+})
+
+test.each([
+  ['the own one has ended', own(), true],
+  ['it was typed elsewhere', theirs(), true],
+  ['the own one runs, and so has the name anyway', own(RUNNING), false],
+])('a machine that could not be asked for a name is mentioned or not if %s', async (_, task, isMentioned) => {
+  const setup = createNode([task], [], [{ node: NAS, why: 'it is out of reach' }])
+  const { err } = await cli(['task', 'train'], { ...setup, columns: 200 })
+  expect(err.includes('the tasks of nas are missing')).toBe(isMentioned)
 })
 
 test('every command, option and MCP tool that takes a task has a row', () => {

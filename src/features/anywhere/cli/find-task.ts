@@ -26,8 +26,13 @@ export async function findTask(cli: Cli, typed: string, use: TaskUse): Promise<N
   const isCancelledMember = use !== 'end' && typed.endsWith(']') && found.task.state === 'cancelled'
   const task = isCancelledMember ? await findCountingRun(cli, found.task) : found.task
   const lines = listOriginNotices({ ...found, task }).map(({ text }) => text)
-  // A name says enough, unless a machine that was not asked may have a newer one.
-  if (isForPerson && !task.taskId.startsWith(typed) && (typed === 'last' || unasked.length > 0)) {
+  // A name says enough, unless a machine that was not asked may have a task that it would mean instead.
+  const isOwnUnfinished =
+    found.self !== undefined &&
+    originOfTask(task, found.self) === found.self &&
+    task.endedUnixMs === undefined
+  const isInDoubt = unasked.length > 0 && !isOwnUnfinished
+  if (isForPerson && !task.taskId.startsWith(typed) && (typed === 'last' || isInDoubt)) {
     const name = typed === 'last' ? ` (${nameOfTask(task)})` : ''
     lines.unshift(`${typed} is task ${task.taskId}${name}${formatUnqueriedNodes(unasked)}`)
   }
