@@ -83,6 +83,7 @@ describe.runIf(canRunLaptopAndDesk()).each(['allowed', 'forbidden'] as const)(
         out: 'home',
         err: '',
       })
+      expect(await out(`${RUN} --with ~/corpus/a -- sh -c 'cat ~/corpus/a'`)).toBe('home')
       expect(mesh.account.sh('cat corpus/a; rm -r corpus')).toBe('worker\n')
     })
 

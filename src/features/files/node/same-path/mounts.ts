@@ -126,7 +126,7 @@ export class CopyMounts {
     const { existing, missing } = splitAtExisting(path)
     const target = join(existing, missing)
     const isWritable = existing !== '/' && tryOrUndefined(() => accessSync(existing, constants.W_OK) ?? true)
-    if (isWritable) mkdirSync(isLink ? dirname(target) : target, { recursive: true })
+    if (isWritable && missing) mkdirSync(isLink ? dirname(target) : target, { recursive: true })
     if (isWritable && isLink && missing && !this.isOwnLink(target))
       symlinkSync(this.emptyFolder + target, target)
     const used: string[] = []
