@@ -57,7 +57,7 @@ export function mountNotices(node: string, { noMount }: MachineDiagnostics): rea
   if (noMount === undefined) return []
   return [
     printable(
-      `Warning: ${node} cannot give a folder its own path, which MLflow and \`--same-path\` need: ${noMount}.`,
+      `Warning: ${node} cannot give a folder its own path, which MLflow, \`--same-path\` and a \`~/data\` in a script or config need: ${noMount}.`,
     ),
   ]
 }

@@ -100,7 +100,9 @@ export class Installer {
       // An unfinished line could end within a secret.
       const end = output.lastIndexOf('\n')
       const line = this.mask(output.slice(output.lastIndexOf('\n', end - 1) + 1, Math.max(0, end))).trim()
-      if (/\w/.test(line)) report(line.slice(0, LIMITS.engineLineCharsMax).toWellFormed())
+      // A search for a Python ends with an error when all is well. A real failure comes with the result.
+      if (/\w/.test(line) && !/^(error|warning|Activate with)\b/.test(line))
+        report(line.slice(0, LIMITS.engineLineCharsMax).toWellFormed())
     })
     using _listener = addAbortListener(signal, () => execution.end('cancelled'))
     const { exitCode, error } = await execution.ended
