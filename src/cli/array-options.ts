@@ -28,6 +28,15 @@ export interface ArrayOptions {
 /** The default of `--at-once` in version 0.2. A node of that version requires `atOnce` in every array request. */
 const OLDER_AT_ONCE = 4
 
+/** A pipe can be read only once, and the plan of inputs needs its lines before the array does. */
+const pipedLines = new WeakMap<Cli['io'], Promise<readonly string[]>>()
+
+export async function readEachLines(io: Cli['io'], typed: string): Promise<readonly string[]> {
+  const { readEachOptionLines } = await import('./each-lines.ts')
+  const read = (): Promise<readonly string[]> => readEachOptionLines(io, typed)
+  return await (typed === '-' ? pipedLines.getOrInsertComputed(io, read) : read())
+}
+
 /** @returns the request with its array, if the options ask for one. @param hasCommand false if the command is not final. @throws CodedError */
 export async function applyArrayOptions(
   cli: Cli,
@@ -69,9 +78,9 @@ export async function applyArrayOptions(
   }
   await cli.notices.print(listUnreplacedWord(kind, request.argv))
   if (each !== undefined) {
-    const { groupLines, readEachOptionLines } = await import('./each-lines.ts')
+    const { groupLines } = await import('./each-lines.ts')
     const argv = buildPerLineCommand(request.argv, maxArgs)
-    const lines = groupLines(await readEachOptionLines(cli.io, each), maxArgs)
+    const lines = groupLines(await readEachLines(cli.io, each), maxArgs)
     return { ...request, argv, array: { indices: [[1, lines.length]], ...limits, maxArgs, lines } }
   }
   if (array !== undefined) {

@@ -3,7 +3,7 @@
  * control socket. Only commands that start a node or work on a stopped one load the node's code. Features add their own commands.
  */
 
-export { refuseConflictingOptions } from './array-options.ts'
+export { readEachLines, refuseConflictingOptions } from './array-options.ts'
 export { captureLocalGpus, writeBugReportFile } from './bug-report.ts'
 export { buildProgram, main } from './cli.ts'
 export {

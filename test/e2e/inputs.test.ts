@@ -86,6 +86,20 @@ describe.runIf(canRunLaptopAndDesk())('2 real nodes', () => {
       '~/sets',
     ],
     [
+      'paths after a script has left its folder',
+      `mkdir ~/runs ~/sets; echo 1 >~/runs/a; echo 2 >~/sets/b; printf '(cd ..; cat runs/a)\\ncd\\ncat sets/b\\n' >t.sh`,
+      '',
+      'sh t.sh',
+      '~/runs/a',
+    ],
+    [
+      'variables whose names begin like those of a terminal',
+      `echo 'echo $TERM_WEIGHT $TEMP' >t.sh`,
+      'export TERM_WEIGHT=3 TEMP=0.7 TERM_PROGRAM=a;',
+      'sh t.sh',
+      '$TERM_WEIGHT',
+    ],
+    [
       'a large ignored folder',
       `echo data >.gitignore; mkdir data; truncate -s 101M data/a; echo 'wc -c data/a' >t.sh`,
       '',
@@ -111,6 +125,27 @@ describe.runIf(canRunLaptopAndDesk())('2 real nodes', () => {
     )
 
     expect(await type(`${before} ${RUN} --inputs all -- ${command}`)).toEqual({ ...atHome, err: '' })
+  })
+
+  it('a data set is also at its own path, if the project names that', async () => {
+    const type = await openProject(
+      `mkdir -p ~/sets/x/y; echo 1 >~/sets/x/y/a; echo 'cat x/y/a ~/sets/x/y/a' >t.sh`,
+    )
+    expect((await type(`${RUN} --dataset ~/sets/x -- sh t.sh`)).err).toMatch(/~\/sets\/x.*--inputs all/)
+    expect(await type(`${RUN} --inputs project --dataset ~/sets/x -- sh t.sh`)).toMatchObject({
+      code: 0,
+      out: '1\n1',
+    })
+  })
+
+  it('the paths that a pipe gives to --each travel', async () => {
+    const type = await openProject(
+      'mkdir ~/a ~/b; for i in $(seq 17); do echo $i >~/a/$i; done; echo 18 >~/b/"x y"',
+    )
+    const { out, err } = await type(
+      `ls -d ~/a/* ~/b/* | ${RUN} --inputs project --each - --max-args 9 -- cat | sort -n | tail -n 2`,
+    )
+    expect(out, err).toBe('17\n18')
   })
 
   it('a training resumes from an ignored checkpoint, also in a retry', async () => {

@@ -145,6 +145,10 @@ const surveyRequestSchema = z.object({
   also: list(text),
   keep: list(text),
   outside: list(text),
+  /** The folders outside that `--dataset` or the project file sends under their last name. */
+  datasets: optional(list(text)),
+  /** The list of `--each` from a pipe, a line for each entry. */
+  lines: optional(z.string()),
   /** The paths with a stored answer, which need no size. */
   decided: list(text),
   /** Spends a moment on the sizes of large folders. */

@@ -49,11 +49,13 @@ const paths = fc.uniqueArray(
 )
 
 const variables = fc.uniqueArray(
-  fc.record({
-    name: fc.constantFrom('LR', 'WANDB_MODE', 'PYTHONPATH', 'DATA_DIR', 'HF_TOKEN'),
-    value: fc.constantFrom('v4lue', '/h/data', '/h/p/lib:/h/runs', '~/ckpt'),
-    kind: fc.constantFrom('ordinary', 'token', 'localhost'),
-  }),
+  fc
+    .record({
+      name: fc.constantFrom('LR', 'WANDB_MODE', 'PYTHONPATH', 'DATA_DIR', 'HF_TOKEN'),
+      value: fc.constantFrom('v4lue', '/h/data', '/h/p/lib:/h/runs', '~/ckpt'),
+      kind: fc.constantFrom('ordinary', 'ambiguous', 'token', 'localhost'),
+    })
+    .filter(({ kind, value }) => kind !== 'ambiguous' || !value.includes('/')),
   { selector: ({ name }) => name },
 )
 
@@ -89,6 +91,12 @@ const holdsForAll = (check: (facts: InputFacts, rows: InputRow[]) => void) =>
 
 const listGoing = (rows: readonly InputRow[]) => rows.filter(({ way }) => way !== 'stays')
 
+/** Without the outside paths that only go as a part of a folder. */
+const listLeaving = (rows: readonly InputRow[]) => [
+  ...listGoing(rows).filter(({ kind }) => kind !== 'outside'),
+  ...listTravellingPaths(rows).filter(({ kind }) => kind === 'outside'),
+]
+
 test('nothing goes without an answer, with the level git, or to an untrusted worker', () =>
   holdsForAll(({ level, isForUntrusted }, rows) => {
     if (level === undefined || level === 'git' || isForUntrusted) expect(listGoing(rows)).toEqual([])
@@ -96,8 +104,8 @@ test('nothing goes without an answer, with the level git, or to an untrusted wor
 
 test('what a cloned project can name leaves only with an answer about it, and a refused path never', () =>
   holdsForAll(({ level, answers }, rows) => {
-    for (const { kind, found, key, way } of listGoing(rows)) {
-      expect(found?.refusal).toBeUndefined()
+    for (const { found } of listGoing(rows)) expect(found?.refusal).toBeUndefined()
+    for (const { kind, found, key, way } of listLeaving(rows)) {
       const isForeign = kind === 'link' || found?.holds === 'links' || (kind === 'outside' && !found?.isTyped)
       if (isForeign || way === 'secret') expect(level === 'all' || key in answers).toBe(true)
     }
@@ -125,7 +133,7 @@ test('Enter gives what `--inputs all` gives, and leaves no question', () =>
 
 test('what is uploaded without a question about it is small, also together', () =>
   holdsForAll((one) => {
-    const going = listGoing(planInputs({ ...one, level: 'project', answers: {} })).flatMap(
+    const going = listLeaving(planInputs({ ...one, level: 'project', answers: {} })).flatMap(
       ({ found }) => found ?? [],
     )
     expect(going.filter(({ isPartial, bytes }) => isPartial || bytes > LIMITS.smallInputBytesMax)).toEqual([])
@@ -151,13 +159,26 @@ test('every path that goes is in one that travels, with its mount, and no data s
       expect(all.filter((one) => isAtOrBelow(one.name, name))).toHaveLength(1)
   }))
 
+test('a path in an accepted folder is not asked for, unless a link leads elsewhere', () => {
+  const found = (path: string, target?: string) =>
+    ({ kind: 'outside', path, target, type: 'folder', bytes: 1, files: 1, isPartial: false }) as const
+  const paths = [found('/h/runs'), found('/h/runs/a'), found('/h/runs/b', '/mnt/b')]
+  const rows = planInputs({
+    ...{ ...PLACE, level: 'project', answers: { 'outside\0/h/runs': 'upload' }, isForUntrusted: false },
+    ...{ repository: undefined, claimed: [], variables: [], logins: [] },
+    survey: { paths, terms: {}, ownPaths: [] },
+  })
+  expect(rows.filter(({ isOpen }) => isOpen).map(({ name }) => name)).toEqual(['/h/runs/b'])
+})
+
 test('a token goes only as a secret, an address of this machine never, and no variable names a path that stays', () =>
   holdsForAll(({ variables }, rows) => {
     const stay = rows.filter(
       (row) => row.found && !listGoing(rows).some(({ name }) => isAtOrBelow(row.name, name)),
     )
     for (const { name, way, value = '' } of listGoing(rows).filter(({ kind }) => kind === 'variable')) {
-      expect(variables.find((one) => one.name === name)?.kind).toBe(way === 'secret' ? 'token' : 'ordinary')
+      const kinds = way === 'secret' ? ['token'] : ['ordinary', 'ambiguous']
+      expect(kinds).toContain(variables.find((one) => one.name === name)?.kind)
       if (way === 'variable')
         expect(stay.filter((row) => value.replace('~', '/h').split(':').includes(row.name))).toEqual([])
     }

@@ -123,6 +123,7 @@ export {
   type Mentions,
   mayMention,
   mentionsName,
+  readListMentions,
   readMentions,
 } from './mentions.ts'
 export {

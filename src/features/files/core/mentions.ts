@@ -7,6 +7,8 @@ export interface Mentions {
   readonly words: ReadonlySet<string>
   /** The words that may lead out of the folder, such as `~/data` and `../data`. */
   readonly paths: readonly string[]
+  /** Further such words, which count only if they exist. */
+  readonly inputs?: readonly string[]
 }
 
 const PYTHON_TOKENS =
@@ -54,6 +56,33 @@ function listJoinedPaths(code: string): string[] {
   ]
 }
 
+/** `cd` alone, or into the home folder or a parent. These folders never travel themselves. */
+const LEAVING_CD =
+  /(?:^|[;&|(]|\b(?:then|do)\b)[ \t]*(?:cd|pushd)(?:[ \t]+"?(~|\$HOME|\$\{HOME\}|\.\.(?:\/\.\.)*)\/?"?)?[ \t]*(?=$|[;&|)])/gm
+const OTHER_CD = /\b(?:cd|pushd)[ \t]/
+const RELATIVE_PATH = /(?<=^|[\s="'<>])(?:\.\/)?\w[\w.+-]*(?:\/[\w.+-]+)*(?=$|[\s"';&|)/])/gm
+
+/** The words of a shell script after it has left its folder, as paths from where it began. */
+function listPathsAfterCd(script: string): string[] {
+  const changes = [...script.matchAll(LEAVING_CD)]
+  let base: string | undefined = OTHER_CD.test(script.slice(0, changes[0]?.index ?? 0)) ? undefined : '.'
+  const paths = changes.flatMap(({ 0: text, 1: target = '~', index }, at) => {
+    const from = target.startsWith('.') ? base && `${base}/${target}` : '~'
+    const [rest = '', elsewhere] = script.slice(index + text.length, changes[at + 1]?.index).split(OTHER_CD)
+    // After `cd build`, a `cd ..` only leads back.
+    base = elsewhere === undefined ? from : undefined
+    return from ? Array.from(rest.matchAll(RELATIVE_PATH), ([word]) => `${from}/${word}`) : []
+  })
+  return [...new Set(paths)].slice(0, LIMITS.mentionedPathsMax)
+}
+
+/** Reads a list with one argument in each line. It may be long, and none of its paths may be left out. */
+export const readListMentions = (text: string): Mentions => ({
+  words: new Set(text.split(BETWEEN_WORDS)),
+  paths: [],
+  inputs: text.split('\n').flatMap((line) => findPathWords(line).map(({ word }) => word)),
+})
+
 /** In a program only strings and imports count, because nearly every one has a variable named `data`. */
 function selectMeaningful(name: string, text: string): string {
   if (/\.(ya?ml|ini|cfg|conf)$/.test(name)) return text.replace(COMMENT, '$1').replace(PLAIN_VALUE, '$1"$2"')
@@ -84,7 +113,11 @@ export function readMentions(name: string, text: string): Mentions {
   }
   // The first and the last files of a list show the folder that has them all.
   const half = LIMITS.mentionedPathsMax / 2
-  return { words, paths: paths.length > 2 * half ? [...paths.slice(0, half), ...paths.slice(-half)] : paths }
+  return {
+    words,
+    paths: paths.length > 2 * half ? [...paths.slice(0, half), ...paths.slice(-half)] : paths,
+    inputs: /\.((ba|z)?sh|slurm|sbatch)$/.test(name) ? listPathsAfterCd(meaningful) : [],
+  }
 }
 
 /** Whether the words name a file or folder: by its name, as a module or config, or by a pattern such as `*.npy`. */

@@ -16,6 +16,7 @@ import {
   canPromptUser,
   type FolderOptions,
   findRepository,
+  readEachLines,
   resolveHomeFolder,
   type TaskFlags,
 } from '../../../cli/index.ts'
@@ -199,13 +200,13 @@ class Planner {
     const answers = this.ignoresAnswers ? {} : this.stored.readProject(folder)
     const variables = listShellVariables(cli, flags, request)
     const loginTerms = Object.values(LOGIN_PACKAGES).flat()
-    const decidedByOptions = [
+    const datasets = [
       ...(flags.dataset ?? []).map((one) => absolutePath(io, one.replace(/^~(?=\/)/, home))),
       ...(flags.projectFolder?.datasets ?? []).map((one) => resolve(folder, one.replace(/^~(?=\/)/, home))),
-      ...[flags, flags.projectVariables]
-        .flatMap((one) => one?.envFile ?? [])
-        .map((one) => absolutePath(io, one)),
     ]
+    const envFiles = [flags, flags.projectVariables]
+      .flatMap((one) => one?.envFile ?? [])
+      .map((one) => absolutePath(io, one))
     // The data set of another machine hides a folder of its name.
     const hidden = [...(flags.dataset ?? []), ...(flags.projectFolder?.datasets ?? [])].map((one) =>
       join(inside, one.replace(/\/+$/, '').replace(/^.*[/:]/, '')),
@@ -226,8 +227,10 @@ class Planner {
         ]),
       ],
       also: [also, alsoIfThere, checkpoint].flat(),
-      keep: [...keep, ...hidden, ...decidedByOptions.map((one) => relative(folder, one))],
-      outside: [...readOutsidePaths(request.demand?.resources).paths, ...decidedByOptions],
+      keep: [...keep, ...hidden, ...[...datasets, ...envFiles].map((one) => relative(folder, one))],
+      outside: [...readOutsidePaths(request.demand?.resources).paths, ...envFiles],
+      datasets,
+      lines: flags.each === '-' ? (await readEachLines(io, '-')).join('\n') : undefined,
       decided: Object.keys(answers).map((key) => key.split('\0')[1] ?? ''),
     })
     const live = (flags.live ?? []).map((one) => relative(folder, absolutePath(io, one)))
@@ -240,7 +243,7 @@ class Planner {
       (one) => one.packages.some((name) => name in survey.terms) && Object.keys(one.read()).length > 0,
     )
     const facts: Plan['facts'] = {
-      ...{ level, answers, folder, cwd, home, repository, claimed, survey, variables },
+      ...{ level, answers, folder, cwd, home, repository, claimed, datasets, survey, variables },
       logins: used,
       isForUntrusted: targets.isOnly,
     }

@@ -41,6 +41,8 @@ export interface InputFacts {
   readonly repository: string | undefined
   /** The paths in the folder that options name, so that no data set may cover them. */
   readonly claimed: readonly string[]
+  /** The folders outside that options send as data sets. */
+  readonly datasets?: readonly string[]
   readonly survey: Pick<Survey, 'paths' | 'terms' | 'ownPaths'>
   readonly variables: readonly ShellVariable[]
   readonly logins: readonly { readonly name: string; readonly packages: readonly string[] }[]
@@ -74,7 +76,7 @@ export function planInputs(facts: InputFacts): InputRow[] {
   const { repository, survey, variables, logins } = facts
   const decide = (candidate: Candidate): InputRow => decideRow(candidate, facts)
   const small = selectSmall(survey.paths)
-  const paths = survey.paths.map((found) => decide(judgePath(found, small.has(found), facts)))
+  const paths = includeInnerPaths(survey.paths.map((one) => decide(judgePath(one, small.has(one), facts))))
   const used = logins.flatMap(({ name, packages }): Candidate[] => {
     const namedBy = packages.map((one) => findTerm(survey, one)).find(Boolean)
     return namedBy ? [{ kind: 'login', name, namedBy, ...ASKED_SECRET }] : []
@@ -88,8 +90,27 @@ export function planInputs(facts: InputFacts): InputRow[] {
       decide({ ...whole, kind: 'own_path', name: path, namedBy, isPreselected: true }),
     ),
     ...used.map(decide),
-    ...variables.map((one) => decide(judgeVariable(one, paths, facts))),
+    ...variables
+      .filter(({ name, kind }) => kind !== 'ambiguous' || findTerm(survey, name) !== undefined)
+      .map((one) => decide(judgeVariable(one, paths, facts))),
   ]
+}
+
+/** An outside path needs no answer if a folder that goes has it. */
+function includeInnerPaths(rows: readonly InputRow[]): InputRow[] {
+  const locate = ({ found, name }: InputRow): string => found?.target ?? name
+  const going = rows.filter(
+    ({ kind, way, found }) => kind === 'outside' && way !== 'stays' && found?.type === 'folder',
+  )
+  const has = (outer: InputRow, row: InputRow): boolean =>
+    isAtOrBelow(row.name, outer.name) &&
+    isAtOrBelow(locate(row), locate(outer)) &&
+    (row.offer === 'upload' || outer.way === 'dataset')
+  return rows.map((row) =>
+    row.isOpen && row.isPreselected && going.some((outer) => has(outer, row))
+      ? { ...row, way: row.offer, isOpen: false }
+      : row,
+  )
 }
 
 const ASKED_SECRET = { question: 'project', offer: 'secret', isPreselected: true } as const
@@ -136,6 +157,8 @@ function judgePath(found: FoundPath, isSmall: boolean, facts: InputFacts): Candi
     return { ...common, question: 'project', offer: 'upload', isPreselected: true }
   if (kind === 'ignored' && PROJECT_TOOLS.credentialFiles.test(path) && type === 'file')
     return { ...common, question: 'project', offer: 'upload', isPreselected: namedBy !== undefined }
+  if (facts.datasets?.includes(path) && mayBeDataset(found, facts))
+    return { ...common, question: 'machine', offer: 'dataset', isPreselected: true }
   // A training replaces its checkpoints, and the files of a data set are read-only.
   const isData = holds === 'links' || (!isSmall && holds !== 'checkpoints')
   // A cloned project chooses its links and the words of its files, so it must not choose what leaves from outside.
@@ -205,7 +228,7 @@ function judgeVariable(
     ...common,
     namedBy: namedBy ?? isPythons,
     value: kept,
-    question: 'machine',
+    question: kind === 'ambiguous' ? 'project' : 'machine',
     offer: 'variable',
     isPreselected: true,
   }

@@ -2,7 +2,8 @@
 
 import { isBuildVariable, looksLikeCredential } from '../../../base/index.ts'
 
-export type VariableKind = 'ordinary' | 'machine' | 'localhost' | 'token'
+/** An `ambiguous` one has a name of the machine, but may be a setting of a project, such as `TERM_WEIGHT` or `TEMP=0.7`. */
+export type VariableKind = 'ordinary' | 'machine' | 'ambiguous' | 'localhost' | 'token'
 
 /** The variables that describe a login or a machine, on Linux and macOS. `*` is any text, and `X_**` is also `X` alone. */
 const OF_THE_MACHINE = {
@@ -44,14 +45,23 @@ const OF_THE_MACHINE = {
   ours: 'POPULI_* VOX_* TRACEPARENT TRACESTATE SPT_NOENV',
 }
 
-const PATTERNS = Object.values(OF_THE_MACHINE)
-  .flatMap((names) => names.split(/\s+/))
-  .flatMap((name) => (name.endsWith('_**') ? [name.slice(0, -3), name.slice(0, -1)] : name))
-  .map((name) => name.split('*'))
+/** Trainings read the variables of these groups, and must get those of their worker. */
+const READ_BY_TRAININGS = 'locale agents network threads devices ranks caches ours'.split(' ')
+const COMMON_WORDS = ['HOST', 'TEMP', 'TMP']
+
+const PATTERNS = Object.entries(OF_THE_MACHINE).flatMap(([group, names]) =>
+  names
+    .split(/\s+/)
+    .flatMap((name) => (name.endsWith('_**') ? [name.slice(0, -3), name.slice(0, -1)] : name))
+    .map((name) => ({
+      parts: name.split('*'),
+      isAmbiguous: COMMON_WORDS.includes(name) || (/._\*$/.test(name) && !READ_BY_TRAININGS.includes(group)),
+    })),
+)
 
 /** One regular expression of them all would take 4 ms of each command to compile. */
-const isMachineName = (name: string): boolean =>
-  PATTERNS.some(({ 0: start = '', 1: end }) =>
+const findPatterns = (name: string): typeof PATTERNS =>
+  PATTERNS.filter(({ parts: { 0: start = '', 1: end } }) =>
     end === undefined
       ? name === start
       : name.startsWith(start) && name.endsWith(end) && name.length >= start.length + end.length,
@@ -72,8 +82,13 @@ function isSetting(name: string, value: string): boolean {
 }
 
 export function classifyVariable(name: string, value: string): VariableKind {
-  if (!IDENTIFIER.test(name) || (isMachineName(name) && !isSetting(name, value)) || isBuildVariable(name))
-    return 'machine'
-  if (LOCAL_ADDRESS.test(value)) return 'localhost'
-  return looksLikeCredential(name, value) ? 'token' : 'ordinary'
+  const patterns = isSetting(name, value) ? [] : findPatterns(name)
+  const mayBeOwn = patterns.every(({ isAmbiguous }) => isAmbiguous && !value.includes('/'))
+  if (!IDENTIFIER.test(name) || !mayBeOwn || isBuildVariable(name)) return 'machine'
+  const kind = LOCAL_ADDRESS.test(value)
+    ? 'localhost'
+    : looksLikeCredential(name, value)
+      ? 'token'
+      : 'ordinary'
+  return patterns.length === 0 ? kind : kind === 'ordinary' ? 'ambiguous' : 'machine'
 }

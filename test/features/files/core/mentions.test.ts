@@ -41,3 +41,11 @@ test('a crowd of files is its deepest folder, unless that is forbidden', () => {
   expect([...groupCrowds([...images, 'data/a'], () => true).keys()]).toEqual(['data/a', 'data/img'])
   expect(groupCrowds(images, () => false).size).toBe(60)
 })
+
+test.each([
+  ['cd ..; cat runs/a', ['./../cat', './../runs/a']],
+  ['cd build; make; cd ..; cat data/a', []],
+  ['cd build\ncd\ncat a; cd out; cat b', ['~/cat', '~/a']],
+])('after a change of the folder, the script %j may read %j', (script, inputs) => {
+  expect(readMentions('t.sh', script).inputs).toEqual(inputs)
+})

@@ -20,6 +20,7 @@ import {
   type Mentions,
   mayMention,
   mentionsName,
+  readListMentions,
   readMentions,
 } from '../../core/index.ts'
 import type { FoundPath, Survey, SurveyRequest } from '../../spec.ts'
@@ -53,9 +54,9 @@ export class MentionCache {
     const bytes = tryOrUndefined(() => readEnds(place, stats.size, bytesMax)) ?? Buffer.alloc(0)
     const text = tryOrUndefined(() => decodeText(place, bytes)) ?? bytes.toString()
     // The cut in a large file may split a path.
-    const { words, paths } = readMentions(place, bytes.length < stats.size ? withoutMiddleLine(text) : text)
+    const { words, ...rest } = readMentions(place, bytes.length < stats.size ? withoutMiddleLine(text) : text)
     // The words of a text or a table say nothing about files.
-    const found = { words: LIST.test(place) ? new Set<string>() : words, paths, stamp, bytes: bytes.length }
+    const found = { words: LIST.test(place) ? new Set<string>() : words, ...rest, stamp, bytes: bytes.length }
     if (this.bytes > 2 * LIMITS.surveyedBytesMax) this.known.clear()
     this.bytes = (this.known.size === 0 ? 0 : this.bytes - (before?.bytes ?? 0)) + bytes.length
     this.known.set(place, found)
@@ -153,11 +154,13 @@ export class FolderSurvey {
   }
 
   private readCommand(): void {
-    const { command, folder } = this.request
+    const { command, folder, lines } = this.request
     const all = command.map((word) => readMentions('', word))
     const words = new Set(all.flatMap((one) => [...one.words]))
     const paths = all.flatMap((one) => one.paths)
     this.sources.set('', { name: 'the command', words, paths, isNear: true, isTyped: true })
+    if (lines)
+      this.sources.set('-', { ...readListMentions(lines), name: 'the list', isNear: true, isTyped: true })
     const names = command.flatMap((word) => [word, ...word.split(/[\s;&|"'=]+/)])
     for (const name of new Set(names.flatMap((one) => [one, `${one.replaceAll('.', '/')}.py`]))) {
       const place = resolve(this.start, name)
@@ -171,7 +174,7 @@ export class FolderSurvey {
     if (read === undefined) return
     this.bytesLeft -= Math.max(read.bytes, LIMITS.surveyedBytesMax / LIMITS.surveyedFilesMax)
     const name = isAtOrBelow(place, this.request.folder) ? relative(this.start, place) : place
-    this.sources.set(place, { words: read.words, paths: read.paths, name, place, isNear })
+    this.sources.set(place, { ...read, name, place, isNear })
   }
 
   private findSource(matches: (source: Source) => boolean): Source | undefined {
@@ -247,6 +250,10 @@ export class FolderSurvey {
       for (const place of isMade ? [first] : existing)
         if (!isAtOrBelow(place, folder)) spellings.set(place, word)
     }
+    for (const word of source.inputs ?? []) {
+      const place = resolvePathWord(word, { cwd: this.start, home })
+      if (!isAtOrBelow(place, folder) && existsSync(place)) spellings.set(place, word)
+    }
     const mayGroup = (path: string): boolean => this.findRefusal(path) === undefined
     for (const [path, [one = path]] of groupCrowds([...spellings.keys()], mayGroup))
       this.addOutside(path, spellings.get(one) ?? path, source)
@@ -257,8 +264,12 @@ export class FolderSurvey {
     return this.findSource(({ isNear, words }) => isNear && words.has(basename(place))) !== undefined
   }
 
-  private addOutside(path: string, word: string, source: Source): void {
-    const { folder, home, outside } = this.request
+  private addOutside(named: string, word: string, source: Source): void {
+    const { folder, home, outside, datasets = [] } = this.request
+    // A data set has to appear at its own path too, unless only its entry in the project file names that.
+    const dataset = datasets.find((one) => isAtOrBelow(named, one))
+    if (dataset !== undefined && source.place?.endsWith('/populi.project.toml')) return
+    const path = dataset ?? named
     const before = this.found.get(path)
     const exists = existsSync(path)
     // Beside the copy, the worker can only rebuild the folder's own parent.
