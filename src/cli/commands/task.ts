@@ -147,7 +147,7 @@ function renderTask(
       ],
       ['Ray', task.ray ? 'on every machine; the first one is the head, and runs the command' : undefined],
       ['secrets', task.secrets && Object.keys(task.secrets).join(', ')],
-      ['exported', task.exported && formatFirstFew(task.exported)],
+      ['exported', internal(task.exported && formatFirstFew(task.exported))],
       ['data sets', task.datasets?.map((one) => `${one.name} (${formatDatasetState(one)})`).join(', ')],
       ['values', task.values && formatGridValues(task.values)],
       ['limits', formatResourceLimits(task.demand)],

@@ -111,14 +111,16 @@ function describeRestarts({ starts, history, array, group }: TaskRecord): Pick<T
   const runs = (at: number): boolean => history[at]?.state === 'running'
   const last = history.findLastIndex((_, at) => runs(at) && !runs(at - 1))
   const before = history.findLastIndex((_, at) => at < last && runs(at))
-  // A change without a reason of its own repeats that of the placement, which does not explain the restart.
-  const reason = history
-    .slice(before + 1, last)
-    .find(
-      (one) =>
-        one.reason === 'preempted' ||
-        (['fallback', 'queued'].includes(one.state) && one.reason !== history[before]?.reason),
-    )?.reason
+  const between = history.slice(before + 1, last)
+  // Neither the repeated reason of the last placement nor an obstacle of the next one explains the restart.
+  const placed = between.findIndex(({ state }) => state === 'placing')
+  const reason = between.find(
+    (one, at) =>
+      one.reason === 'preempted' ||
+      (['fallback', 'queued'].includes(one.state) &&
+        one.reason !== history[before]?.reason &&
+        (placed < 0 || at < placed)),
+  )?.reason
   const start = history[last]
   return start ? { restarts: { count: starts - 1, atUnixMs: start.atUnixMs, ...(reason && { reason }) } } : {}
 }

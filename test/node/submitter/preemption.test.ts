@@ -132,6 +132,17 @@ test('a preempted task comes back before a task that its share has at another ma
   expect(listSpans(later)).toEqual([])
 })
 
+test('the wait for a GPU is not given as the reason of a restart', async () => {
+  await start({ desk: 1, notebook: 0 })
+  const [{ task }] = await occupy({})
+  const run = task.record.history.at(-1)
+  const history = [run, { ...run, state: 'placing' }, { ...run, state: 'queued', reason: 'gpu_leased' }, run]
+  expect(buildTaskView({ ...task.record, starts: 2, history } as never).restarts).toEqual({
+    count: 1,
+    atUnixMs: run?.atUnixMs,
+  })
+})
+
 test('Q1: without the option the waiting line names it, and that command starts the task', async () => {
   await start({ desk: 1, notebook: 0 })
   const [running] = await occupy({})

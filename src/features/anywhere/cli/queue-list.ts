@@ -124,8 +124,11 @@ function formatWhy(task: TaskView, explanation: PlacementExplanationView | undef
       .map(([code, all]) => `on ${all.map(({ node }) => node).join(', ')} ${formatReasonSentence(code)}`)
       .join('; ')
   // The row of an array has its progress, and the state `held` needs no reason.
-  if (reason === 'array_at_work')
-    return task.array?.away ? waits : byReason[0] && formatReasonSentence(byReason[0][0])
+  if (reason === 'array_at_work') {
+    const [code] = byReason[0] ?? []
+    const isUsual = code === undefined || (code === 'gpu_leased' && readShownState(task) === 'running')
+    return task.array?.away ? waits : isUsual ? undefined : formatReasonSentence(code)
+  }
   return reason === 'held' ? undefined : (waits ?? (reason && formatReasonSentence(reason)))
 }
 
