@@ -15,11 +15,11 @@ import { buildWheel, PackageIndex } from './support/package-index.ts'
 
 const PIP = '/usr/bin/python3 -m pip --python .venv/bin/python install -q'
 const SHOW = `python3 -c 'import tiny; tiny.main()'`
-/** Changes a module of an installed package and its hash, as if a fork had come from an index that nothing records. */
+/** Changes a module of an installed package, its hash and the time of `site-packages`, as if a fork had come from an index that nothing records. */
 const fork = (path: string): string =>
   `(cd .venv/lib/*/site-packages; echo '# fork' >>${path}
   hash=$(openssl sha256 -binary ${path} | basenc --base64url | tr -d =)
-  sed -i "s|^${path},.*|${path},sha256=$hash,$(wc -c <${path})|" *-info/RECORD)`
+  sed -i "s|^${path},.*|${path},sha256=$hash,$(wc -c <${path})|" *-info/RECORD; touch .)`
 
 describe.runIf(canRunLaptopAndDesk())('a worker that has none of the packages', () => {
   let mesh: BareWorker
