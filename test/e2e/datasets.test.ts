@@ -198,7 +198,9 @@ describe.skipIf(compiler === undefined)('3 real nodes', () => {
   it('says what a command has done wrong with a data set', async () => {
     const { user, run } = await project('mv data ../set; mkdir ../set/lost+found')
     const type = async (script: string) => (await user.type(run(script, '--dataset ../set'))).err
-    expect(await type('cat ../set/2')).toMatch(/finds the data set \S+ as set/)
+    expect(await type('cat ../set/2')).toMatch(/set stays here; `--inputs all` passes it/)
+    // A computed path is in no plan.
+    expect(await type('printf .%s ./set/2 >&2; false')).toMatch(/finds the data set \S+ as set/)
     expect(await type('echo "Permission denied: set/cache" >&2; false')).toContain('are read-only')
     expect(await type('test ! -e set/lost+found')).toBe('')
   })
