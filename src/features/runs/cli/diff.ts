@@ -11,7 +11,7 @@ export function addDiff(cli: Cli, program: Command): void {
     group: 'tasks',
     summary: 'show what was different between two tasks',
     description:
-      'Lists the options, variables, commits and machines that differ, and then prints a unified diff of the uploaded files, with uncommitted changes. It prints no values of variables, and only names env files and files whose changes show a stored secret. With one task, it compares with the folder as it is now. Type it on the machine where you typed the tasks.',
+      'Lists the options, variables, commits and machines that differ, and then prints a unified diff of the uploaded files, with uncommitted changes. It prints no values of variables, and only names env files, files whose changes show a stored secret, and ignored or outside files whose changes show something like a key. With one task, it compares with the folder as it is now. Type it on the machine where you typed the tasks.',
     examples: ['populi diff 4711 4712', "populi diff 'sweep[2]'"],
     run: async (_, typed) => {
       await checkNodeSupportsOptions(cli, { diff: true }, '0.5')

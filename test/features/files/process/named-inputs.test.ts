@@ -74,6 +74,31 @@ test('a token is found in an included requirements file and in the metadata of a
   expect(compared.files.map(({ because }) => because)).toEqual(['secret', 'secret'])
 })
 
+test.each([{ named: ['conf'] }, { also: ['conf'] }])(
+  '`diff` shows the settings of ignored files, but no keys: %o',
+  async (options) => {
+    const mesh = new Household()
+    const version = (n: number) => ({
+      'conf/beside.yaml': `wandb:\n  api_key: "garden"\nlr: ${n}\n`,
+      'conf/line.json': `{"lr": ${n}, "password": "garden"}`,
+      'conf/plain.yaml': `seed: ${n}\r\npin_memory: true,\r\ntokenizer: gpt2\r\nmax_tokens: 512\r\n`,
+      'conf/secrets.toml': `db = "garden${n}"`,
+      'tracked.py': `key = PRNGKey(${n})\n`,
+    })
+    write(mesh.folder, { '.gitignore': 'conf\n', ...version(1) })
+    const { task } = await mesh.submit({ ...options, submission: { request: '{}', members: 0 } })
+    write(mesh.folder, version(20))
+    const { files } = await mesh.call('desk', 'compareInputs', { one: task, secretFiles: [] })
+    expect(Object.fromEntries(files.map(({ path, because }) => [path, because ?? 'shown']))).toEqual({
+      'conf/beside.yaml': 'secret',
+      'conf/line.json': 'secret',
+      'conf/plain.yaml': 'shown',
+      'conf/secrets.toml': 'secret',
+      'tracked.py': 'shown',
+    })
+  },
+)
+
 test('a named folder that is too large, or that stays on each machine, is not uploaded in part', async () => {
   const mesh = new Household()
   write(mesh.folder, { '.gitignore': 'data\nbuild\n', 'data/a.txt': 'x', 'data/b.bin': '', 'build/a.o': '' })

@@ -276,6 +276,14 @@ test('an edit between two submissions that list a path outranks the result of th
   expect(textsOf(homeIn((await mesh.begin('nas', last)).folder))).toEqual({ 'out/model': 'edited' })
 })
 
+test('a comparison shows no key of an outside config', async () => {
+  const { mesh, home, listing } = setUp({ 'conf/a.ini': 'token = garden\n' })
+  await mesh.submit({ ...listing('conf'), submission: { request: '{}', members: 0 } })
+  appendFileSync(join(home, 'conf/a.ini'), 'lr = 1\n')
+  const { files } = await mesh.call('desk', 'compareInputs', { one: '1', secretFiles: [] })
+  expect(files).toEqual([{ path: `${home}/conf/a.ini`, change: 'changed', because: 'secret' }])
+})
+
 test('a repeat has the old content and may write there, and a comparison names the real path', async () => {
   const { mesh, home, listing, homeIn, writing } = setUp({ 'data/a': 'old\n' })
   await mesh.submit({ ...listing('data'), submission: { request: '{}', members: 0 } })

@@ -8,7 +8,10 @@ import {
   CodedError,
   hasPrivateUrl,
   type inputDifferenceSchema,
+  isAtOrBelow,
   LIMITS,
+  looksLikeCredential,
+  PROJECT_TOOLS,
   toUserPath,
   tryOrUndefined,
 } from '../../../../base/index.ts'
@@ -39,6 +42,8 @@ type Comparison = {
 type Difference = z.infer<typeof inputDifferenceSchema>
 
 const ENV_FILE = /^\.env(rc)?(\.|$)|\.env$/
+/** The start of a line of a patch that sets something, in YAML, JSON, TOML, INI or code. */
+const SETTING = /^.[\s-]*["']?(\w[\w.-]*)["']?\s*[:=]\s*/
 
 interface Inputs {
   readonly folder: string
@@ -102,9 +107,10 @@ export async function compareInputs(
   const isSecret = (path: string): boolean =>
     ENV_FILE.test(nameOf(path)) ||
     [first, second].some(({ folder }) => secretFiles.includes(resolve(folder, path)))
-  const listed = [one, other ?? []]
-    .flat()
-    .flatMap((task) => store.submissions.find(task)?.about.privatePaths ?? [])
+  const untracked = [one, other ?? []].flat().flatMap((task) => {
+    const { about, also } = requireSubmission(store, task)
+    return [...(about.privatePaths ?? []), ...also]
+  })
   const isResult = ({ before, after }: ChangedInput): boolean =>
     [before, after].every(
       (entry) => entry === undefined || (isFile(entry) && store.made.list(entry).length > 0),
@@ -116,22 +122,37 @@ export async function compareInputs(
     const change = before === undefined ? 'added' : after === undefined ? 'removed' : 'changed'
     const sides = [before, after]
     if (isResult(input)) return { path, change, because: 'result' }
-    if (isSecret(path)) return { path, change, because: 'secret' }
+    const isUntracked = untracked.some((outer) => isAtOrBelow(path, outer))
+    if (isSecret(path) || (isUntracked && PROJECT_TOOLS.credentialFiles.test(path)))
+      return { path, change, because: 'secret' }
     if (sides.some((entry, at) => isFile(entry) && !places[at])) return { path, change, because: 'gone' }
     if (sides.some((entry) => isFile(entry) && entry.size > bytesLeft))
       return { path, change, because: 'large' }
     const [a, b] = sides.map((entry, at) => readText(entry, places[at]))
     if (a === undefined || b === undefined) return { path, change, because: 'binary' }
-    if ((namesPackages(path) || listed.includes(path)) && [a, b].some(hasPrivateUrl))
+    if ((namesPackages(path) || isUntracked) && [a, b].some(hasPrivateUrl))
       return { path, change, because: 'secret' }
     const names = [before ? join('a', path) : '/dev/null', after ? join('b', path) : '/dev/null'] as const
     const options = { context: 3, maxEditLength: LIMITS.diffLinesMax, headerOptions: FILE_HEADERS_ONLY }
     const patch = createTwoFilesPatch(...names, a, b, undefined, undefined, options)
-    bytesLeft -= patch?.length ?? 0
-    return patch === undefined ? { path, change, because: 'large' } : { path, change, patch }
+    if (patch === undefined) return { path, change, because: 'large' }
+    bytesLeft -= patch.length
+    return isUntracked && showsCredential(patch)
+      ? { path, change, because: 'secret' }
+      : { path, change, patch }
   }
   return { files: changed.slice(0, LIMITS.diffFilesMax).map(describe), changed: changed.length, git }
 }
+
+/** The first two lines name the file. */
+const showsCredential = (patch: string): boolean =>
+  patch
+    .split('\n')
+    .slice(2)
+    .some((line) => {
+      const [start = '', name = ''] = SETTING.exec(line) ?? []
+      return looksLikeCredential(name, line.slice(start.length).replace(/["',\r]/g, ''))
+    })
 
 async function scanNow(store: FolderSnapshotStore, { folder, also, about, outside }: Submission) {
   const { view, state } = await readGitView(folder)
