@@ -182,9 +182,9 @@ export class DemoNode {
   }
 
   /** Starts `populi up` and waits until it reports that it is ready. */
-  async up(): Promise<void> {
+  async up(...flags: string[]): Promise<void> {
     const ports = ['--peer-port', `${this.ports.peer}`, '--facade-port', `${this.ports.facade}`]
-    const child = this.start(['up', ...ports, '--json'])
+    const child = this.start(['up', ...ports, ...flags, '--json'])
     child.stdin.end()
     this.process = child
     const log = createWriteStream(`${this.dataDir}.log`, { flags: 'a' })

@@ -147,6 +147,11 @@ describe.skipIf(!isInstalled('tmux'))('3 real nodes', () => {
   afterAll(() => mesh?.end())
 
   test.each(ROWS)('$event', async ({ event, cells }) => {
+    // Only here must a lease outlast the event, however slow the restart is.
+    if (event === 'Your node restarts') {
+      await laptop.crash()
+      await laptop.up('--lease-ttl-ms', '3600000')
+    }
     await untilConnected(mesh.nodes)
     await untilLeader(mesh.nodes)
     const cases = [...cells, ...(EXCEPTIONS[event] ?? [])].map((cell) => ({ ...cell, work: new Work() }))
