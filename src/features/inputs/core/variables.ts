@@ -13,7 +13,7 @@ const OF_THE_MACHINE = {
     PROMPT_COMMAND PROMPT_DIRTRIM PROMPT_EOL_MARK RPROMPT HISTCONTROL HISTFILE HISTFILESIZE HISTIGNORE HISTSIZE HISTTIMEFORMAT SAVEHIST TMOUT
     ZSH_** ZDOTDIR ZPLUG_* ZINIT_* OSH FISH_* fish_* NU_* STARSHIP_* POSH_* P9K_* POWERLEVEL* POWERLINE_* ATUIN_* FZF_* DIRENV_* AUTOJUMP_*
     OSTYPE HOSTTYPE MACHTYPE MOTD_SHOWN which_declare S_COLORS`,
-  terminal: `TERM_** TERMCAP TERMINFO_** TERMINAL_** COLORTERM COLORFGBG COLUMNS LINES TTY CLICOLOR_** FORCE_COLOR NO_COLOR LS_COLORS LSCOLORS LS_OPTIONS
+  terminal: `TERM_** TERMCAP TERMINFO_** TERMINAL_** COLORTERM COLORFGBG COLUMNS LINES LC_* TTY CLICOLOR_** FORCE_COLOR NO_COLOR LS_COLORS LSCOLORS LS_OPTIONS
     GREP_* GCC_COLORS EXA_* EZA_* BAT_* RIPGREP_* LESS LESS_* LESSOPEN LESSCLOSE LESSHISTFILE LESSCHARSET *PAGER MANROFFOPT TMUX_** STY ZELLIJ_** BYOBU_*
     ITERM_* ITERM2_* KITTY_* ALACRITTY_* WEZTERM_* GHOSTTY_* WARP_* KONSOLE_* TILIX_* TERMINATOR_* VTE_* XTERM_* WT_* WINDOWID WINDOWPATH`,
   desktop: `DISPLAY XAUTHORITY XMODIFIERS XCURSOR_* XKB_* XDG_* WAYLAND_* DBUS_* DESKTOP_* SESSION_MANAGER GDMSESSION GDM_* GNOME_* GTK* GDK_* GIO_*
@@ -23,7 +23,8 @@ const OF_THE_MACHINE = {
     XPC_* Apple_* COMMAND_MODE SECURITYSESSIONID LaunchInstanceID OSLogRateLimit Malloc* OBJC_* WSL* DOCKER_* CONTAINER_HOST KUBECONFIG KUBERNETES_*`,
   editors: `EDITOR VISUAL VIM VIMRUNTIME VIMINIT MYVIMRC NVIM_** EMACS* INSIDE_EMACS VSCODE_* CURSOR_* ZED_* ELECTRON_* PYCHARM_* JETBRAINS_* IDEA_*
     INTELLIJ_* JPY_* JUPYTER* PYDEVD_* DEBUGPY_* BUNDLED_DEBUGPY_PATH PYTHONSTARTUP PYTHON_BASIC_REPL CLAUDECODE CLAUDE_CODE_*`,
-  locale: 'LANG LANGUAGE LC_* LOCALE_ARCHIVE LOCPATH NLSPATH PAPERSIZE',
+  locale: `LANG LANGUAGE LOCALE_ARCHIVE LOCPATH NLSPATH PAPERSIZE LC_ALL LC_ADDRESS LC_COLLATE LC_CTYPE LC_IDENTIFICATION LC_MEASUREMENT LC_MESSAGES
+    LC_MONETARY LC_NAME LC_NUMERIC LC_PAPER LC_TELEPHONE LC_TIME`,
   agents: 'SSH_* GPG_* GNUPGHOME KRB5*',
   network: `SSL_CERT_* *_CA_BUNDLE NODE_EXTRA_CA_CERTS NETRC *_SOCKET_IFNAME NCCL_IB_* NCCL_NET* NCCL_P2P_* NCCL_SHM_* UCX_* FI_*`,
   compilers: `CPP FC F77 F90 AR AS LD NM RANLIB STRIP OBJCOPY OBJDUMP READELF ADDR2LINE ELFEDIT GPROF STRINGS CXXFILT GCC GXX GCC_* *_FOR_BUILD *_alias
@@ -47,7 +48,7 @@ const OF_THE_MACHINE = {
 
 /** Trainings read the variables of these groups, and must get those of their worker. */
 const READ_BY_TRAININGS = 'locale agents network threads devices ranks caches ours'.split(' ')
-const COMMON_WORDS = ['HOST', 'TEMP', 'TMP']
+const COMMON_WORDS = ['HOST', 'TEMP', 'TMP', 'LINES', 'COLUMNS']
 
 const PATTERNS = Object.entries(OF_THE_MACHINE).flatMap(([group, names]) =>
   names
@@ -77,11 +78,15 @@ const LOCAL_ADDRESS =
 function isSetting(name: string, value: string): boolean {
   if (name === 'ENV') return !value.includes('/')
   if (name === 'LANGUAGE') return !/^([a-z]{2,3}_[A-Z]{2}|C\b|$)/.test(value)
-  // A single thread is chosen for repeatable results.
+  // The script of a job array is tried with an index set by hand.
+  if (/^(SLURM|PBS)_ARRAY/.test(name)) return true
+  // The locale C and a single thread are chosen for repeatable results.
+  if (/^LC_(ALL|COLLATE|NUMERIC)$/.test(name)) return value === 'C' || value === 'POSIX'
   return name.endsWith('_THREADS') && value === '1'
 }
 
 export function classifyVariable(name: string, value: string): VariableKind {
+  if (/^(C|CPP|CXX|F)FLAGS$/.test(name) && !value.includes('/')) return 'ambiguous'
   const patterns = isSetting(name, value) ? [] : findPatterns(name)
   const mayBeOwn = patterns.every(({ isAmbiguous }) => isAmbiguous && !value.includes('/'))
   if (!IDENTIFIER.test(name) || !mayBeOwn || isBuildVariable(name)) return 'machine'
