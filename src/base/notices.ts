@@ -73,6 +73,8 @@ export const NOTICES = {
     'inputs.stay': 'the command does not get {names}, because {cause}',
     'inputs.worker_unused':
       'the task does not use {nodes}, which may not get {names}; {trust} or `--inputs git` changes that',
+    'files.cache_reused':
+      'the command has used {paths} on {node}, which keeps what earlier tasks wrote there even if you delete yours; a command can empty it, and a folder of another name follows yours',
     'files.named_inputs':
       'uploaded although git ignores them, because the command names them: {paths}; a line in .populiignore keeps one here',
     'files.not_uploaded': 'not uploaded{cause}: {paths}; {advice}',

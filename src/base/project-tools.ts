@@ -60,6 +60,11 @@ export const PROJECT_TOOLS = {
   /** What a command writes to such a folder, or to the value of such a variable, is no result. */
   cacheName: /(^|[._-])caches?($|[._-])/i,
   cacheVariable: /CACHE|^(POPULI_.*|TE?MP(DIR)?|(PYTHON|LD_LIBRARY_)?PATH|(HF|TORCH|KERAS)_HOME)$/,
+  /** Libraries keep their code and scratch files there. */
+  libraryPlaces:
+    /^(\/var)?\/tmp\/(tmp|torch|pymp|ray\/|pip-|pytest-|\.)|^\/opt\/(\w*(conda|forge)\d?|rocm[^/]*|cuda|nvidia|intel|homebrew)\/|^\/var\/(cache|lib|log|run)\//,
+  /** What lies there in a project's `.cache` is populi's own, or named after its content. */
+  validatedCaches: /(^|\/)\.cache\/(populi|conda-envs|huggingface)(\/|$)|\/(models|datasets)--/,
   /** These need setuid, which has no effect in a user namespace. */
   setuidPrograms: /(?<![\w.-])(sudo|su|doas|podman|snap)(?![\w./-])/,
   /** As root, these write into folders of other accounts, or into files without write permission. */

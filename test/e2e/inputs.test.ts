@@ -93,6 +93,20 @@ describe.runIf(canRunLaptopAndDesk())('2 real nodes', () => {
       '~/runs/a',
     ],
     [
+      'a path in a script without an extension',
+      `mkdir ~/sets; echo 1 >~/sets/a; printf '#!/usr/bin/env python3\\nimport pathlib\\nprint(len(list((pathlib.Path.home() / "sets").glob("*"))))' >train; chmod +x train`,
+      '',
+      './train',
+      '~/sets',
+    ],
+    [
+      'a path in a hidden file that a job sources',
+      `mkdir ~/sets .conf; echo 1 >~/sets/a; echo '. ./.conf/paths; cat $ROOT/a' >job.pbs; echo 'ROOT=~/sets' >.conf/paths`,
+      '',
+      'bash job.pbs',
+      '~/sets',
+    ],
+    [
       'variables whose names begin like those of a terminal',
       `echo 'echo $TERM_WEIGHT $TEMP' >t.sh`,
       'export TERM_WEIGHT=3 TEMP=0.7 TERM_PROGRAM=a;',
@@ -135,6 +149,38 @@ describe.runIf(canRunLaptopAndDesk())('2 real nodes', () => {
     expect(await type(`${RUN} --inputs project --dataset ~/sets/x -- sh t.sh`)).toMatchObject({
       code: 0,
       out: '1\n1',
+    })
+  })
+
+  it('data in a cache of the home folder stays, and is named', async () => {
+    const type = await openProject('mkdir -p ~/.cache/set ~/.cache/huggingface; echo 1 >~/.cache/set/a')
+    const run = async (options: string) =>
+      (await type(`${RUN} --inputs all ${options} -- true ~/.cache/set ~/.cache/huggingface`)).err
+    expect(await run('')).toMatch(/^populi: the command does not get ~\/.cache\/set, because [^\n]*\n$/)
+    expect(await run('--dataset ~/.cache/set')).toContain('the data set is at ./set')
+  })
+
+  it('results in a hidden folder of the worker are named', async () => {
+    const type = await openProject(
+      `echo 'for one in ~/.local/runs ~/.cache/pip; do mkdir -p $one; date >$one/a; done' >job`,
+    )
+    const { err } = await type(`${RUN} --inputs all -- sh job`)
+    expect(err).toMatch(/^populi: \S+\/.local\/runs stays on desk[^\n]*\n$/)
+  })
+
+  it.each([
+    ['sh t.sh', `echo 'mkdir -p .cache; [ -e .cache/a ] || cp in .cache/a; cat .cache/a' >t.sh`],
+    [
+      'python3 -B t.py',
+      `echo 'import lib' >t.py; printf 'import os, shutil\\nos.makedirs(".cache", exist_ok=True)\\nos.path.exists(".cache/a") or shutil.copy("in", ".cache/a")\\nprint(open(".cache/a").read())' >lib.py`,
+    ],
+  ])('%s is told that it has used the cache of an earlier task', async (command, layout) => {
+    const type = await openProject(`${layout}; echo 1 >in`)
+    const run = `${RUN} --inputs project -- ${command}`
+    expect(await type(run)).toMatchObject({ out: '1', err: '' })
+    expect(await type(`echo 2 >in; ${run}`)).toMatchObject({
+      out: '1',
+      err: expect.stringContaining('has used .cache on desk'),
     })
   })
 

@@ -57,6 +57,13 @@ describe.runIf(canRunLaptopAndDesk()).each(['allowed', 'forbidden'] as const)(
         '~/ck',
       ],
       [
+        'in a cache of the project',
+        'mkdir .cache; echo 1 >.cache/a',
+        'os.path.exists(".cache/a")',
+        '',
+        '.cache/a',
+      ],
+      [
         'of a database',
         'touch ~/study.db',
         'import sqlite3\nh = Path.home()\nsqlite3.connect(h / "study.db")',
@@ -83,6 +90,12 @@ describe.runIf(canRunLaptopAndDesk()).each(['allowed', 'forbidden'] as const)(
       )
       expect([exitCode, err]).toEqual([0, expect.stringContaining(`has looked for ${path} and`)])
       expect(err).toContain(`\`--with ${path}\``)
+    })
+
+    it("the worker's own file at a computed path is named", async () => {
+      const type = await openProject('', 'open(os.sep + sys.argv[1]).read()')
+      const { err } = await type(`file=$(dirname $GATE)/a; echo 1 >$file; ${RUN} python3 -B t.py \${file#/}`)
+      expect(err).toMatch(/has looked for \S+\/gate-\w+\/a and/)
     })
 
     it('what neither machine has, and what the command makes, is not named', async () => {

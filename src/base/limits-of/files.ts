@@ -84,6 +84,8 @@ export const FILES_LIMITS = {
   surveyedFilesMax: 2000,
   /** Their size together. */
   surveyedBytesMax: 16 * MiB,
+  /** The files that are searched before those, because the command's scripts name them. */
+  surveyedNamedFilesMax: 200,
   /** This much of a list or table, such as `train.txt`, is searched for paths, half at each end. */
   surveyedListBytesMax: 16 * KiB,
   /** The outside paths that are followed in one file, half from each end. */

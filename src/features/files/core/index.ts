@@ -121,6 +121,7 @@ export {
   groupCrowds,
   isAboutProject,
   type Mentions,
+  mayBeScript,
   mayMention,
   mentionsName,
   readListMentions,
@@ -151,6 +152,7 @@ export { nextOrder, retryOrder, submittedAtMs } from './order.ts'
 export { splitOtherFiles } from './other-files.ts'
 export {
   findOutsideRefusal,
+  isUsersOwnPlace,
   type OutsideLimits,
   OutsideList,
   placeAtHome,

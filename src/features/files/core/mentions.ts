@@ -31,8 +31,9 @@ const BELOW_DIRNAME = new RegExp(
 /** A value without quotes that fills its line, so it may have spaces. */
 const PLAIN_VALUE =
   /^([ \t]*(?:- +)?[\w.-]+[ \t]*[:=][ \t]+|[ \t]*- +)([/~$.][^"'\r\n]*[^"'\s])(?=[ \t]*\r?$)/gm
-/** `$(HOME)` of make, `${oc.env:HOME}` of OmegaConf, and `{Path.home()}` in an f-string. */
-const HOME_EXPRESSION = /("\$\{HOME\}"|\$\(HOME\)|\$?\{[^{}\n]{0,40}(home\(\)|HOME)[^{}\n]{0,4}\})\//g
+/** `$(HOME)` of make, `${oc.env:HOME}` of OmegaConf, `{Path.home()}` in an f-string, and `/home/$USER`. */
+const HOME_EXPRESSION =
+  /("\$\{HOME\}"|\$\(HOME\)|\$?\{[^{}\n]{0,40}(home\(\)|HOME)[^{}\n]{0,4}\}|(?<![\w.})/])\/home\/\$(USER|\{USER\}|\(whoami\)))\//g
 /** As in `$(dirname "$0")/../data`. It becomes an opening quote, because the rest may have spaces. */
 const PARENT_OF_EXPRESSION = /([)}]|\$\w+)"?\/(?=\.\.\/)/g
 
@@ -95,8 +96,10 @@ function selectMeaningful(name: string, text: string): string {
     .join('\n')
 }
 
-/** @param name the file's name; empty for a word of the command, or the value of a variable. */
-export function readMentions(name: string, text: string): Mentions {
+/** @param file its name; empty for a word of the command, or the value of a variable. */
+export function readMentions(file: string, text: string): Mentions {
+  // The rules for a shell also serve for most other texts.
+  const name = file === '' || mayMention(file) ? file : /^#!.*\b(python|uv run)/.test(text) ? '.py' : '.sh'
   const meaningful = selectMeaningful(name, text)
   const plain = meaningful.replace(HOME_EXPRESSION, '~/').replace(PARENT_OF_EXPRESSION, ' "')
   // A path that goes on with a placeholder means the folder above that.
@@ -138,7 +141,14 @@ const READABLE =
 const ABOUT_THE_PROJECT =
   /(^|\/)(docs?|tests?|\.[^/]+)\/|(^|\/)(readme|licen[cs]e|change(s|log)|notice)[^/]*$/i
 
+/** These have no paths that a command follows. */
+const PROSE_OR_MEDIA = /\.(md|rst|tex|html?|log|out|err|svg|jpe?g|png|wav|np[yz]|pth?|parquet)$/i
+
+/** Whether the file is read even if nothing names it. */
 export const mayMention = (path: string): boolean => READABLE.test(path)
+
+/** Whether the file is read if a command or its script names it, such as `./train` or `job.pbs`. */
+export const mayBeScript = (path: string): boolean => !PROSE_OR_MEDIA.test(path)
 
 /** Docs and tests name paths that no training reads. */
 export const isAboutProject = (path: string): boolean => ABOUT_THE_PROJECT.test(path)

@@ -25,9 +25,11 @@ export function translateMissedPaths(
   // The worker has such a folder only in part.
   const isAround = (folder: string): boolean =>
     paths.some((path) => path.startsWith(`${folder.replace(/^~/, () => home)}/`))
-  // The worker's home folder may have another version, such as the leftover of an earlier task.
+  // The worker may have another version, such as the leftover of an earlier task.
   const used = translate([...read, ...written]).filter((path) => path.startsWith('~/') || isAround(path))
-  const all = [...new Set([...translate(missing), ...used])]
+  const isData = (path: string): boolean => path.startsWith('/') && !PROJECT_TOOLS.libraryPlaces.test(path)
+  const ofWorker = translate(read.filter((path) => !written.includes(path))).filter(isData)
+  const all = [...new Set([...translate(missing), ...used, ...ofWorker])]
   // Libraries probe for their hidden settings, and most of what the folder lacks is missing at home too.
   const rank = (path: string): number =>
     /(^|\/)\.(?!\.\/|env)/.test(path) ? 2 : /^([~/]|\.\.\/)/.test(path) ? 0 : 1
@@ -49,7 +51,8 @@ function locateAtHome(path: string, { copy, roots, home, dataDir }: WorkerPlaces
 const mayBeInput = (path: string): boolean =>
   path !== '' &&
   path.length <= LIMITS.missedPathCharsMax &&
-  !path.split('/').some(isMachineSpecificName) &&
+  !path.split('/').some((name) => name !== '.cache' && isMachineSpecificName(name)) &&
+  !PROJECT_TOOLS.validatedCaches.test(path) &&
   !PROJECT_TOOLS.neverInputs.test(path)
 
 function toRelative(folder: string, path: string): string {

@@ -39,6 +39,14 @@ export function findOutsideRefusal(
   return path.split('/').some(isOwn) ? 'it belongs to a repository or to populi' : undefined
 }
 
+/** The caches that libraries fill again on each machine, as a whole. */
+const SHARED_CACHE =
+  /\/\.cache(\/(huggingface(\/(hub|datasets|transformers|token))?|torch(\/hub)?|pip|uv|wandb|triton))?$/
+
+/** Whether a path that must not travel may still hold its user's data, so that a command would miss it. */
+export const isUsersOwnPlace = (path: string, home: string): boolean =>
+  (path.startsWith(`${home}/`) && !SHARED_CACHE.test(path)) || /^\/(dev\/shm|usr\/local\/share)\/./.test(path)
+
 /** Says how the entries of a tree relate to the outside paths of one task. */
 export class OutsideList {
   /** As entries, the outer ones first. */

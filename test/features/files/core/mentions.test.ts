@@ -20,6 +20,9 @@ test.each([
   ['c.yaml', 'root: ~/my data # mine', ['~/my data', '~/my']],
   ['c.json', '{"root": "~/donn\\u00e9es"}', ['~/données']],
   ['Makefile', 'DATA = $(HOME)/data', ['~/data']],
+  ['t.sh', 'ls /home/$USER/data /mnt/home/$USER/a', ['~/data', '/mnt/home/$USER/a']],
+  ['train', '#!/usr/bin/env python3\nPath.home() / "data"', ['~/data']],
+  ['job.pbs', 'ls ~/data # ~/old', ['~/data']],
 ])('%s with %j names the paths %j', (name, text, paths) => {
   expect(readMentions(name, text).paths).toEqual(paths)
 })

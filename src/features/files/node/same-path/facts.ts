@@ -144,12 +144,19 @@ export async function readProgram(command: Command, copy: string): Promise<strin
 /** The scripts and configs in the copy that the command names, and those that they name. It runs for every task, and the copy is on a local disk. */
 export function readNamedFiles(command: Command, copy: string): { name: string; text: string }[] {
   const [texts, tried] = [[{ name: '', text: commandText(command) }], new Set<string>()]
+  // The program may be a script of any name, such as `./train` or the `job.pbs` after `bash`.
+  const programs = command.argv.slice(0, /^((ba|z)?sh|python[\d.]*)$/.test(command.argv[0]) ? 2 : 1)
+  const isScript = (word: string): boolean =>
+    PROJECT_TOOLS.scriptsAndConfigs.test(word) || programs.includes(word)
   for (const { text } of texts)
-    for (const word of listWords(text).filter((one) => PROJECT_TOOLS.scriptsAndConfigs.test(one))) {
+    for (const word of listWords(text).filter(isScript)) {
       const path = join(copy, command.files?.inside ?? '', word)
       if (!path.startsWith(`${copy}/`) || tried.has(path) || tried.add(path).size > NAMED_FILES_MAX) continue
       const read = (): string => (isSmallFile(lstatSync(path)) ? readFileSync(path, 'utf8') : '')
-      texts.push({ name: word, text: withoutComments(tryOrUndefined(read) ?? '') })
+      const found = tryOrUndefined(read) ?? ''
+      // The first line tells the language.
+      if (!found.includes('\0'))
+        texts.push({ name: word, text: (/^#!.*/.exec(found)?.[0] ?? '') + withoutComments(found) })
     }
   return texts.slice(1)
 }

@@ -14,6 +14,7 @@ import { locateInCopy, locateInHome } from '../../core/outside-layout.ts'
 import { hasData } from './outside-files.ts'
 import { findCommandHome, readPlainOutsidePaths } from './outside-views.ts'
 import { PathWatch } from './path-watch.ts'
+import { listReusedCaches } from './reused-caches.ts'
 import type { View } from './views.ts'
 import { prepareWriteSearch } from './written-paths.ts'
 
@@ -79,19 +80,24 @@ export class Inspection {
         .flat()
         .map(({ path, target }) => ({ source: locateInCopy(copy, path), target })),
     ]
-    const log = this.watch?.read((path) => {
+    const locate = (path: string): string => {
       const one = shown.find(({ target }) => isAtOrBelow(path, target))
       return one ? one.source + path.slice(one.target.length) : path
-    })
+    }
+    const log = this.watch?.read(locate)
     // Any other program may have taken an empty output for its data, and only Python tells whether it has.
     const tested = PROJECT_TOOLS.pythonPrograms.test(basename(argv[0] ?? '')) ? log?.placeholders : undefined
     const empty = this.listPlaceholders().filter(
       ({ path, target }) => !hasData(locateInCopy(copy, path)) && tested?.includes(target) !== false,
     )
-    const placeholders = mark('placeholder', [
-      ...new Map(empty.map(({ path, target }) => [path, target])).values(),
-    ])
-    if (this.isConfined) return { findLeft: async () => placeholders }
+    const reused = files.watch
+      ? listReusedCaches(command, copy, log?.read.map(locate) ?? [], beganUnixMs)
+      : []
+    const inCopy = [
+      ...mark('placeholder', [...new Map(empty.map(({ path, target }) => [path, target])).values()]),
+      ...mark('reused', reused),
+    ]
+    if (this.isConfined) return { findLeft: async () => inCopy }
     const places = { copy, home: findCommandHome(host), dataDir: host.dataDir }
     const isHere = (files.owner ?? record.submitter) === host.identity.peerId
     const { missing = [], read = [], written = [] } = log ?? {}
@@ -103,7 +109,7 @@ export class Inspection {
         outside: readPlainOutsidePaths(record),
       },
     )
-    if (isHere) return { missed, findLeft: async () => placeholders }
+    if (isHere) return { missed, findLeft: async () => inCopy }
     const findWritten = prepareWriteSearch(command, {
       ...places,
       cwd: join(root, files.inside ?? ''),
@@ -116,7 +122,7 @@ export class Inspection {
       beganUnixMs,
       logged: written,
     })
-    return { missed, findLeft: async () => [...mark('elsewhere', await findWritten()), ...placeholders] }
+    return { missed, findLeft: async () => [...mark('elsewhere', await findWritten()), ...inCopy] }
   }
 
   remove(): void {

@@ -34,7 +34,9 @@ def watch(log, plan):
                 return
             path = abspath(os.fsdecode(path))
             below = path + "/"
-            if kind in "rw" and (below.startswith(sent) or below.startswith(start) and "/${OUTSIDE_FOLDER}/" not in path):
+            is_in_copy = below.startswith(start) and "/${OUTSIDE_FOLDER}/" not in path
+            is_cached = is_in_copy and "/.cache/" in path[len(start) - 1:]
+            if kind in "rw" and not is_cached and (is_in_copy or below.startswith(sent)):
                 return
             if path == log or below.startswith(system) or "/__pycache__/" in below or "-packages/" in below:
                 return

@@ -4,7 +4,13 @@ import { access, constants, lstat, opendir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { findPathWords, isAtOrBelow, LIMITS, PROJECT_TOOLS, resolvePathWord } from '../../../../base/index.ts'
 import type { Command } from '../../../../task/index.ts'
-import { findOutsideRefusal, isMachineSpecificName, readMentions } from '../../core/index.ts'
+import {
+  areOverlapping,
+  findOutsideRefusal,
+  isMachineSpecificName,
+  isUsersOwnPlace,
+  readMentions,
+} from '../../core/index.ts'
 import { readNamedFiles } from './facts.ts'
 
 interface WriteSearch {
@@ -32,17 +38,20 @@ export function prepareWriteSearch(command: Command, search: WriteSearch): () =>
     ...[...command.argv, ...values].flatMap(findPathWords).map(({ word }) => word),
     ...readNamedFiles(command, copy).flatMap(({ name, text }) => readMentions(name, text).paths),
   ].map((word) => resolvePathWord(word, search))
-  // Libraries leave their scratch files there.
-  const logged = search.logged.filter(
-    (path) => !/^(\/var)?\/tmp\/(tmp|torch|pymp|ray\/|pip-|pytest-|\.)/.test(path),
-  )
+  const logged = search.logged.filter((path) => !PROJECT_TOOLS.libraryPlaces.test(path))
   // A folder stands for several files, unless it is the home folder or the like.
   const folders = Array.from(Map.groupBy(logged, dirname), ([folder, files]) =>
     files.length > 1 ? folder : [],
   ).flat()
-  const paths = [...new Set([...mentioned, ...folders, ...logged])]
-    .filter((path) => findOutsideRefusal(path, { home, dataDir }) === undefined)
-    .filter((path) => !path.split('/').some(isCache) && !excluded.some((one) => isAtOrBelow(path, one)))
+  const { ordinary = [], refused = [] } = Object.groupBy([...mentioned, ...folders, ...logged], (path) =>
+    findOutsideRefusal(path, { home, dataDir }) === undefined ? 'ordinary' : 'refused',
+  )
+  // Libraries write into hidden folders all the time, so only those count that the project has chosen.
+  const chosen = refused.filter(
+    (path) => mentioned.includes(path) && isUsersOwnPlace(path, home) && !areOverlapping(path, dataDir),
+  )
+  const paths = [...new Set([...ordinary.filter((path) => !path.split('/').some(isCache)), ...chosen])]
+    .filter((path) => !excluded.some((one) => isAtOrBelow(path, one)))
     .slice(0, LIMITS.writtenPathsMax)
   return async () => {
     const written: string[] = []

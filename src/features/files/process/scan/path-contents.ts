@@ -2,7 +2,7 @@
 
 import { closeSync, lstatSync, opendirSync, openSync, readSync, realpathSync, statSync } from 'node:fs'
 import { isAtOrBelow, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
-import { isMachineSpecificName, isPythonEnvironment, mayMention } from '../../core/index.ts'
+import { isMachineSpecificName, isPythonEnvironment, mayBeScript, mayMention } from '../../core/index.ts'
 
 export interface PathContents {
   bytes: number
@@ -52,8 +52,9 @@ export function measurePath(root: string, isOver: (seen: number) => boolean): Pa
     found.bytes += size
     found.hasObjects ||= (place === root || OBJECT_NAME.test(place)) && isCompiled(place)
     found.hasCheckpoints ||= CHECKPOINT_NAME.test(place)
-    if (found.texts.length < LIMITS.inputCrowdMax && mayMention(place) && !place.includes('/.', root.length))
-      found.texts.push(place)
+    const isText =
+      place === root ? mayBeScript(place) : mayMention(place) && !place.includes('/.', root.length)
+    if (isText && found.texts.length < LIMITS.inputCrowdMax) found.texts.push(place)
   }
   const stats = statSync(root)
   if (!stats.isDirectory()) add(root, stats.size)

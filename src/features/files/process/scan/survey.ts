@@ -17,7 +17,9 @@ import {
   groupCrowds,
   isAboutProject,
   isMachineSpecificFolder,
+  isUsersOwnPlace,
   type Mentions,
+  mayBeScript,
   mayMention,
   mentionsName,
   readListMentions,
@@ -47,11 +49,14 @@ export class MentionCache {
 
   read(place: string): (Mentions & { readonly bytes: number }) | undefined {
     const stats = tryOrUndefined(() => statSync(place))
-    if (stats?.isFile() !== true) return undefined
+    const isUsual = mayMention(place)
+    if (stats?.isFile() !== true || (!isUsual && stats.size > LIMITS.inspectedScriptBytesMax))
+      return undefined
     const [stamp, before] = [`${stats.size} ${stats.ctimeMs} ${stats.ino}`, this.known.get(place)]
     if (before?.stamp === stamp && Date.now() - stats.ctimeMs > LIMITS.folderFreshMs) return before
     const bytesMax = LIST.test(place) ? LIMITS.surveyedListBytesMax : LIMITS.inspectedScriptBytesMax
     const bytes = tryOrUndefined(() => readEnds(place, stats.size, bytesMax)) ?? Buffer.alloc(0)
+    if (!isUsual && bytes.includes(0)) return undefined
     const text = tryOrUndefined(() => decodeText(place, bytes)) ?? bytes.toString()
     // The cut in a large file may split a path.
     const { words, ...rest } = readMentions(place, bytes.length < stats.size ? withoutMiddleLine(text) : text)
@@ -107,7 +112,9 @@ export class FolderSurvey {
     if (inside !== '' && ignored.some((path) => isAtOrBelow(inside, path)))
       return { paths: [], terms: {}, ownPaths: [], isStartIgnored: true }
     this.readCommand()
-    for (const path of selectReadable(files, inside)) this.readFile(join(folder, path), false)
+    this.readNamedFiles([files, ignored].flat())
+    for (const path of selectReadable(files.filter(mayMention), inside))
+      this.readFile(join(folder, path), false)
     const isFolderOfTask = (path: string): boolean => isAtOrBelow(inside, path)
     for (const [path, crowd] of groupCrowds([...ignored, ...links], (one) => !isFolderOfTask(one)))
       this.addInside(path, crowd, crowd.some(excludes))
@@ -142,7 +149,7 @@ export class FolderSurvey {
       keep: [...keep, ...builds, PROJECT_TOOLS.scratchFolder],
       named: new NamedInputs(folder, this.parts.named),
       listener: {
-        onFile: (path) => void (mayMention(path) && files.push(path)),
+        onFile: (path) => void (mayBeScript(path) && files.push(path)),
         onLink: (path) => void links.push(path),
         onIgnored: (path, mayExclude) => {
           if (!PROJECT_TOOLS.neverInputs.test(path)) ignored.push(path)
@@ -164,7 +171,24 @@ export class FolderSurvey {
     const names = command.flatMap((word) => [word, ...word.split(/[\s;&|"'=]+/)])
     for (const name of new Set(names.flatMap((one) => [one, `${one.replaceAll('.', '/')}.py`]))) {
       const place = resolve(this.start, name)
-      if (mayMention(name) && isAtOrBelow(place, folder)) this.readFile(place, true)
+      if (mayBeScript(name) && isAtOrBelow(place, folder)) this.readFile(place, true)
+    }
+  }
+
+  /** Reads the files that the command's scripts name, and those that these name, whatever their extension and folder. */
+  private readNamedFiles(paths: readonly string[]): void {
+    const { folder, inside } = this.request
+    const words = new Set(inside.split('/'))
+    const isNamed = (path: string): boolean =>
+      words.has(path.slice(path.lastIndexOf('/') + 1)) && path.split('/').every((name) => words.has(name))
+    let [followed, left]: [number, number] = [0, LIMITS.surveyedNamedFilesMax]
+    while (followed < this.sources.size && left > 0) {
+      for (const { place = '', ...source } of [...this.sources.values()].slice(followed))
+        if (!place.endsWith('.json')) for (const word of source.words) words.add(word)
+      followed = this.sources.size
+      const named = paths.filter((path) => isNamed(path) && !this.sources.has(join(folder, path)))
+      for (const path of named.filter(mayBeScript).slice(0, left)) this.readFile(join(folder, path), false)
+      left -= this.sources.size - followed
     }
   }
 
@@ -227,7 +251,7 @@ export class FolderSurvey {
   /** A folder of outputs has configs that name all that an old run has used, so only those count that the project names. */
   private readTexts(place: string, contents: PathContents | undefined, isNear = false): void {
     for (const text of contents?.texts ?? [])
-      if (text === place || this.findSource((one) => mentionsName(one, basename(text))))
+      if ((text === place && mayMention(text)) || this.findSource((one) => mentionsName(one, basename(text))))
         this.readFile(text, isNear && text === place)
   }
 
@@ -279,8 +303,8 @@ export class FolderSurvey {
     if (this.found.size >= LIMITS.inputRowsMax || outside.some((one) => isAtOrBelow(path, one))) return
     if ([path, ...ancestorFoldersOf([path])].some(isEnvironment) || (exists && !isFileOrFolder(path))) return
     const refusal = this.findRefusal(path)
-    // The worker has a system, a home folder and caches of its own.
-    const isMissed = source.isNear && exists && path.startsWith(`${home}/`) && !path.includes('/.cache')
+    const isUsed = source.isNear || (path.includes('/.cache/') && this.isNamedByNear(source))
+    const isMissed = isUsed && exists && isUsersOwnPlace(path, home)
     if (refusal !== undefined && (!isMissed || (source.place && isAtOrBelow(folder, path)))) return
     const contents = exists && refusal === undefined ? this.measure(path, path) : undefined
     const { links = [] } = contents ?? {}
@@ -290,7 +314,7 @@ export class FolderSurvey {
       kind: 'outside',
       path,
       target: real === path ? undefined : real,
-      refusal,
+      refusal: refusal && dataset ? `${refusal}; the data set is at ./${basename(dataset)}` : refusal,
       namedBy: source.name,
       isNear: source.isNear,
       isTyped: source.isTyped,
