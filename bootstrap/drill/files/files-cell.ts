@@ -10,6 +10,7 @@ import { outcomeOf, promisesBroken, type Verdict } from '../judge.ts'
 import { type ExecutionLifecycle, TaskLifecycle } from '../task-lifecycle.ts'
 import { becomes, until } from '../waiting.ts'
 import type { FilesFault } from './files-faults.ts'
+import { FILES_HOOKS } from './files-hooks.ts'
 import type { FilesStep } from './files-steps.ts'
 import { FilesUser } from './files-user.ts'
 import { Project, RESULTS } from './project.ts'
@@ -50,8 +51,10 @@ export async function playFilesCell(
     const working = user.work(argsOf(worker.name, lifecycle))
     await until(`step "${step.name}"`, REACHED_WITHIN_MS, () => holds.isReached(step.hook))
     const release = (): void => holds.release(step.hook)
-    await fault.happens({ ...roles, ttlMs, release: fault.outlivesNode ? () => undefined : release })
-    if (fault.outlivesNode) await sleep(OUTLIVES_MS)
+    // A node drops its messages with their connection, so a held one must not wait for the next.
+    const outlives = fault.outlivesNode && step.hook in FILES_HOOKS
+    await fault.happens({ ...roles, ttlMs, release: outlives ? () => undefined : release })
+    if (outlives) await sleep(OUTLIVES_MS)
     release()
     lifecycle.finish()
     const nodesEnded: string[] = []
