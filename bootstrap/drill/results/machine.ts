@@ -32,6 +32,9 @@ export class SmallMachine extends HouseholdMachine {
   wasLockedOut(): boolean {
     const added = readFileSync(`${this.dataDir}.log`).subarray(this.judgedLogBytes)
     this.judgedLogBytes += added.length
-    return added.includes('"code":"store.no_access"},"message":"the node stops"')
+    // LevelDB reports it as a failed write if it happens while the database is opened again after a full disk.
+    const causes =
+      /("store\.no_access"|Operation not permitted.*"store\.write_failed")\},"message":"the node stops"/
+    return causes.test(added.toString())
   }
 }
