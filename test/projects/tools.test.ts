@@ -21,7 +21,8 @@ const ENV = {
   WANDB_ERROR_REPORTING: 'false',
   HF_HUB_OFFLINE: '1',
   DO_NOT_TRACK: '1',
-  MAVEN_OPTS: `-Dmaven.repo.local=${CACHE}/maven`,
+  // Maven 3.10 takes file locks in its repository, which the worker's account may only read.
+  MAVEN_OPTS: `-Dmaven.repo.local=${CACHE}/maven -Daether.syncContext.named.factory=rwlock-local`,
   RUSTFLAGS: '-C linker=cc',
 }
 const VALUES = [1, 2, 3, 4]
