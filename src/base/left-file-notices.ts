@@ -34,7 +34,8 @@ export function listLeftFileNotices(
         }),
       ),
     placeholder: (paths: string[]) => notice('inputs.placeholder', { node, paths }),
-    reused: (paths: string[]) => notice('files.cache_reused', { node, paths }),
+    reused: (paths: string[]) =>
+      notice('inputs.worker_path', { node, paths, detail: 'from an earlier task, even if you delete yours' }),
     dataset_added: stay('added to a data set from outside of this folder'),
     dataset_changed: stay('changed in a data set'),
     dataset_deleted: (paths: string[]) =>

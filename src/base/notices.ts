@@ -34,7 +34,7 @@ export const NOTICES = {
     'inputs.placeholder':
       'your machine lacks {paths}, so on {node} it was an empty place for results, and the command has left it empty; if it should have filled that, let it test for a file in it',
     'inputs.worker_path':
-      '{node} has {paths} itself and your machine does not, so the command uses that, and what it writes there is not downloaded',
+      '{node} has {paths} itself {detail}, so the command uses that, and what it writes there is not downloaded',
     'inputs.not_mounted':
       'on {node}, the command does not find {paths} under that name, except through arguments and variables, because it cannot be mounted: {cause}',
     'files.other_folder': '{subject} names {place}; with `--same-path` {effect}',
@@ -73,8 +73,6 @@ export const NOTICES = {
     'inputs.stay': 'the command does not get {names}, because {cause}',
     'inputs.worker_unused':
       'the task does not use {nodes}, which may not get {names}; {trust} or `--inputs git` changes that',
-    'files.cache_reused':
-      'the command has used {paths} on {node}, which keeps what earlier tasks wrote there even if you delete yours; a command can empty it, and a folder of another name follows yours',
     'files.named_inputs':
       'uploaded although git ignores them, because the command names them: {paths}; a line in .populiignore keeps one here',
     'files.not_uploaded': 'not uploaded{cause}: {paths}; {advice}',

@@ -180,8 +180,17 @@ describe.runIf(canRunLaptopAndDesk())('2 real nodes', () => {
     expect(await type(run)).toMatchObject({ out: '1', err: '' })
     expect(await type(`echo 2 >in; ${run}`)).toMatchObject({
       out: '1',
-      err: expect.stringContaining('has used .cache on desk'),
+      err: expect.stringContaining('desk has .cache itself from an earlier task'),
     })
+  })
+
+  it('the scripts of an environment are not searched for paths', async () => {
+    const type = await openProject(
+      `mkdir -p ~/sets env/bin; touch ~/sets/a env/pyvenv.cfg; echo 'cat ~/sets/a' >env/bin/activate`,
+    )
+    expect((await type(`${RUN} --dry-run -- sh -c '. env/bin/activate'`)).out).not.toContain('sets')
+    await type('mv env/bin/activate .')
+    expect((await type(`${RUN} --dry-run -- sh -c '. ./activate'`)).out).toContain('~/sets/a')
   })
 
   it('the paths that a pipe gives to --each travel', async () => {

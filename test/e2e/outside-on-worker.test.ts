@@ -102,10 +102,11 @@ describe.runIf(canRunLaptopAndDesk()).each(['allowed', 'forbidden'] as const)(
         echo 'cat ~/read/a >/dev/null; mkdir -p ~/.state ~/my_cache ~/$(cut -d/ -f2 conf.yaml); echo 1 | tee ~/.state/a ~/my_cache/a ~/$(cut -d/ -f2 conf.yaml)/a' >run.sh`)
       const { err } = await does(`${RUN} -- sh run.sh`)
       expect(err.trim().split('\n')).toEqual([
+        expect.stringContaining(`${mesh.account.home}/.state stays on desk`),
         expect.stringContaining(`${mesh.account.home}/left stays on desk`),
       ])
-      expect(await out(`${/`(populi cp .*)`/.exec(err)?.[1]} >&2; cat left/a`)).toBe('1')
-      mesh.account.sh('rm -r read left my_cache')
+      expect(await out(`${/`(populi cp .*left .*)`/.exec(err)?.[1]} >&2; cat left/a`)).toBe('1')
+      mesh.account.sh('rm -r read left my_cache .state')
     })
 
     it('concurrent tasks have their own versions, also in `exec` after a restart of the node', async () => {

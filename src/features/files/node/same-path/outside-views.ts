@@ -82,7 +82,7 @@ export class OutsideViews {
     makeFrame(view.copy, outside, facts.paths)
     if (facts.method === 'beside') linkBeside(view.copy, outside, isShared)
     const warnings = [
-      ...notice('inputs.worker_path', { node, paths: outside.ofWorker }),
+      ...notice('inputs.worker_path', { detail: 'and your machine does not', node, paths: outside.ofWorker }),
       ...notice('inputs.not_mounted', { node, paths: outside.unserved, cause: reason }),
     ].map(({ text }) => text)
     // A script may name the folder itself as `~/project`.

@@ -171,11 +171,11 @@ export class FolderSurvey {
     const names = command.flatMap((word) => [word, ...word.split(/[\s;&|"'=]+/)])
     for (const name of new Set(names.flatMap((one) => [one, `${one.replaceAll('.', '/')}.py`]))) {
       const place = resolve(this.start, name)
-      if (mayBeScript(name) && isAtOrBelow(place, folder)) this.readFile(place, true)
+      if (mayMention(name) && isAtOrBelow(place, folder)) this.readFile(place, true)
     }
   }
 
-  /** Reads the files that the command's scripts name, and those that these name, whatever their extension and folder. */
+  /** Reads the files that the command names, and those that these name, whatever their extension and folder. Environments are not listed. */
   private readNamedFiles(paths: readonly string[]): void {
     const { folder, inside } = this.request
     const words = new Set(inside.split('/'))
@@ -187,7 +187,8 @@ export class FolderSurvey {
         if (!place.endsWith('.json')) for (const word of source.words) words.add(word)
       followed = this.sources.size
       const named = paths.filter((path) => isNamed(path) && !this.sources.has(join(folder, path)))
-      for (const path of named.filter(mayBeScript).slice(0, left)) this.readFile(join(folder, path), false)
+      for (const path of named.filter(mayBeScript).slice(0, left))
+        this.readFile(join(folder, path), this.sources.get('')?.words.has(basename(path)) === true)
       left -= this.sources.size - followed
     }
   }
