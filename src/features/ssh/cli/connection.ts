@@ -123,12 +123,15 @@ export async function serveConnection(cli: Cli, user: string, name: string): Pro
   return result === undefined ? 0 : explain(cli, result, name, errors.trim())
 }
 
-async function* readUntil(
+/** Each piece has all that has gathered, although a stream yields one buffer at a time. */
+export async function* readUntil(
   source: AsyncIterable<Uint8Array>,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
   try {
-    yield* source instanceof Readable ? addAbortSignal(signal, source) : source
+    if (!(source instanceof Readable)) return yield* source
+    for await (const piece of addAbortSignal(signal, source))
+      yield source.readableLength > 0 ? Buffer.concat([piece, source.read(source.readableLength)]) : piece
   } catch (thrown) {
     if (!signal.aborted) throw thrown
   }
