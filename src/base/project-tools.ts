@@ -63,7 +63,7 @@ export const PROJECT_TOOLS = {
   /** Libraries keep their code and scratch files there. */
   libraryPlaces:
     /^(\/var)?\/tmp\/(tmp|torch|pymp|ray\/|pip-|pytest-|\.)|^\/opt\/(\w*(conda|forge)\d?|rocm[^/]*|cuda|nvidia|intel|homebrew)\/|^\/var\/(cache|lib|log|run)\//,
-  /** What lies there in a project's `.cache` is populi's own, or named after its content. */
+  /** These parts of a project's `.cache` cannot be stale: populi's own, and the downloads of Hugging Face. */
   validatedCaches: /(^|\/)\.cache\/(populi|conda-envs|huggingface)(\/|$)|\/(models|datasets)--/,
   /** These need setuid, which has no effect in a user namespace. */
   setuidPrograms: /(?<![\w.-])(sudo|su|doas|podman|snap)(?![\w./-])/,
