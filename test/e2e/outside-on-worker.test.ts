@@ -109,6 +109,28 @@ describe.runIf(canRunLaptopAndDesk()).each(['allowed', 'forbidden'] as const)(
       mesh.account.sh('rm -r read left my_cache .state')
     })
 
+    it.each([
+      [
+        'a file that a script sources',
+        `echo '. ./settings; sh -c "$WRITE"' >run.sh`,
+        'settings',
+        'sh run.sh',
+      ],
+      [
+        'a file beside a script in a folder',
+        `mkdir jobs; echo 'HERE=$(dirname $0); . $HERE/site.local; sh -c "$WRITE"' >jobs/run`,
+        'jobs/site.local',
+        'sh jobs/run',
+      ],
+      ['a Makefile', `printf 'all:\\n\\tsh -c "$$WRITE"\\n' >Makefile`, 'Makefile', 'make -s'],
+    ])('an output is named whose path stands only in %s', async (_, layout, file, command) => {
+      open()
+      const { err } = await does(`${layout}; echo "export OUT=${mesh.account.home}/left" >>${file}
+        ${RUN} --env 'WRITE=echo 1 >$OUT' -- ${command}`)
+      expect(mesh.account.sh('cat left; rm left')).toBe('1\n')
+      expect(err).toContain(`${mesh.account.home}/left stays on desk`)
+    })
+
     it('concurrent tasks have their own versions, also in `exec` after a restart of the node', async () => {
       open()
       const before = listWorkerHome()

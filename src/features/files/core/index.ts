@@ -120,6 +120,7 @@ export {
 export {
   groupCrowds,
   isAboutProject,
+  isDataList,
   type Mentions,
   mayBeScript,
   mayMention,

@@ -138,6 +138,7 @@ export function mentionsName({ words }: Mentions, name: string): boolean {
 
 const READABLE =
   /\.(py|(ba|z)?sh|slurm|sbatch|r|jl|lua|ya?ml|toml|jsonl?|(json|libson)net|gin|ini|cfg|conf|data|env|mk|smk|txt|[ct]sv|lst|list|scp)$|(^|\/)(make|snake|just)file$/i
+const DATA_LIST = /(?<!requirements[^/]*|args|config[^/]*)\.(txt|[ct]sv|jsonl|lst|list|scp)$/
 const ABOUT_THE_PROJECT =
   /(^|\/)(docs?|tests?|\.[^/]+)\/|(^|\/)(readme|licen[cs]e|change(s|log)|notice)[^/]*$/i
 
@@ -149,6 +150,8 @@ export const mayMention = (path: string): boolean => READABLE.test(path)
 
 /** Whether the file is read if a command or its script names it, such as `./train` or `job.pbs`. */
 export const mayBeScript = (path: string): boolean => !PROSE_OR_MEDIA.test(path)
+
+export const isDataList = (path: string): boolean => DATA_LIST.test(path)
 
 /** Docs and tests name paths that no training reads. */
 export const isAboutProject = (path: string): boolean => ABOUT_THE_PROJECT.test(path)

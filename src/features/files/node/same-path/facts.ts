@@ -7,6 +7,7 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { LIMITS, PROJECT_TOOLS, tryOrUndefined } from '../../../../base/index.ts'
 import { listBuildFolders } from '../../../../os/index.ts'
 import type { Command } from '../../../../task/index.ts'
+import { isDataList, mayBeScript } from '../../core/index.ts'
 import { namesPath, type PathFacts } from '../../core/same-path.ts'
 
 export interface Place {
@@ -141,27 +142,43 @@ export async function readProgram(command: Command, copy: string): Promise<strin
   return [commandText(command), ...texts].join('\n')
 }
 
-/** The scripts and configs in the copy that the command names, and those that they name. It runs for every task, and the copy is on a local disk. */
-export function readNamedFiles(command: Command, copy: string): { name: string; text: string }[] {
-  const [texts, tried] = [[{ name: '', text: commandText(command) }], new Set<string>()]
-  // The program may be a script of any name, such as `./train` or the `job.pbs` after `bash`.
-  const programs = command.argv.slice(0, /^((ba|z)?sh|python[\d.]*)$/.test(command.argv[0]) ? 2 : 1)
-  const isScript = (word: string): boolean =>
-    PROJECT_TOOLS.scriptsAndConfigs.test(word) || programs.includes(word)
-  for (const { text } of texts)
-    for (const word of listWords(text).filter(isScript)) {
-      const path = join(copy, command.files?.inside ?? '', word)
-      if (!path.startsWith(`${copy}/`) || tried.has(path) || tried.add(path).size > NAMED_FILES_MAX) continue
-      const read = (): string => (isSmallFile(lstatSync(path)) ? readFileSync(path, 'utf8') : '')
-      const found = tryOrUndefined(read) ?? ''
-      // The first line tells the language.
-      if (!found.includes('\0'))
-        texts.push({ name: word, text: (/^#!.*/.exec(found)?.[0] ?? '') + withoutComments(found) })
-    }
-  return texts.slice(1)
+export interface Script {
+  readonly name: string
+  readonly text: string
 }
 
-const NAMED_FILES_MAX = 16
+const SCRIPTS_MAX = 16
+/** A larger file of an unknown kind is data, unless it is the program. */
+const UNKNOWN_SCRIPT_BYTES_MAX = 32 * 1024
+
+/** The scripts and configs in the copy that the command names, and those that they name. It runs for every task, and the copy is on a local disk. */
+export function readScripts(command: Command, copy: string): Script[] {
+  const start = join(copy, command.files?.inside ?? '')
+  const [texts, tried] = [[{ name: '', text: commandText(command), folder: start }], new Set<string>()]
+  const programs = command.argv.slice(0, /^((ba|z)?sh|python[\d.]*)$/.test(command.argv[0]) ? 2 : 1)
+  const isScript = (name: string): boolean =>
+    PROJECT_TOOLS.scriptsAndConfigs.test(name) || programs.includes(name)
+  for (const { text, folder } of texts) {
+    // A script may have any name, such as `job.pbs`, and may spell its own folder as `$HERE/`.
+    const names = [...new Set(listWords(text))].flatMap(
+      (word) => PROJECT_TOOLS.scriptsOfRunners.get(word) ?? word.replace(/^\$[^/]*\//, ''),
+    )
+    const others = names.filter((name) => mayBeScript(name) && !isDataList(name))
+    for (const name of [...names.filter(isScript), ...others])
+      for (const path of [join(start, name), join(folder, name)]) {
+        if (!path.startsWith(`${copy}/`) || tried.has(path)) continue
+        if (texts.length > SCRIPTS_MAX || tried.add(path).size > LIMITS.followedNamesMax) break
+        const stats = tryOrUndefined(() => lstatSync(path, { throwIfNoEntry: false }))
+        if (!isSmallFile(stats) || (!isScript(name) && stats.size > UNKNOWN_SCRIPT_BYTES_MAX)) continue
+        const found = tryOrUndefined(() => readFileSync(path, 'utf8'))
+        if (found === undefined || found.includes('\0')) continue
+        // The first line tells the language.
+        const code = (/^#!.*/.exec(found)?.[0] ?? '') + withoutComments(found)
+        texts.push({ name, text: code, folder: dirname(path) })
+      }
+  }
+  return texts.slice(1)
+}
 
 /** Whether the program names an SQLite database that its copy has. */
 export function usesDatabase(command: Command, program: string, copy: string): boolean {
@@ -256,5 +273,5 @@ async function readSmallFile(path: string): Promise<string> {
   return isSmallFile(stats) ? readFile(path, 'utf8').catch(() => '') : ''
 }
 
-const isSmallFile = (stats: Stats | undefined): boolean =>
+const isSmallFile = (stats: Stats | undefined): stats is Stats =>
   stats?.isFile() === true && stats.size <= LIMITS.inspectedScriptBytesMax

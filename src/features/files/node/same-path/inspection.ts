@@ -11,6 +11,7 @@ import {
 } from '../../../../task/index.ts'
 import { translateMissedPaths } from '../../core/missed-paths.ts'
 import { locateInCopy, locateInHome } from '../../core/outside-layout.ts'
+import { readScripts } from './facts.ts'
 import { hasData } from './outside-files.ts'
 import { findCommandHome, readPlainOutsidePaths } from './outside-views.ts'
 import { PathWatch } from './path-watch.ts'
@@ -25,6 +26,9 @@ export interface Findings {
   /** Searches for what the command has written on this machine, unless its user sits there. */
   readonly findLeft?: () => Promise<PathLeftOnWorker[]>
 }
+
+/** The times of files come from a clock that the kernel advances only at its ticks, which are up to 10 ms apart. */
+const FILE_CLOCK_LAG_MS = 20
 
 const mark = (because: string, paths: readonly string[]): PathLeftOnWorker[] =>
   paths.slice(0, NAMED_MAX).map((path) => ({ path, because }))
@@ -69,7 +73,8 @@ export class Inspection {
   }
 
   /** @param command with the words that it has run with. */
-  end(command: Command, beganUnixMs: number): Findings {
+  end(command: Command, startedUnixMs: number): Findings {
+    const beganUnixMs = startedUnixMs - FILE_CLOCK_LAG_MS
     const { host, record, copy } = this
     const { files, argv } = command
     if (files === undefined) return {}
@@ -90,8 +95,9 @@ export class Inspection {
     const empty = this.listPlaceholders().filter(
       ({ path, target }) => !hasData(locateInCopy(copy, path)) && tested?.includes(target) !== false,
     )
+    const scripts = readScripts(command, copy)
     const reused = files.watch
-      ? listReusedCaches(command, copy, log?.read.map(locate) ?? [], beganUnixMs)
+      ? listReusedCaches(command, copy, scripts, log?.read.map(locate) ?? [], beganUnixMs)
       : []
     const inCopy = [
       ...mark('placeholder', [...new Map(empty.map(({ path, target }) => [path, target])).values()]),
@@ -112,6 +118,7 @@ export class Inspection {
     if (isHere) return { missed, findLeft: async () => inCopy }
     const findWritten = prepareWriteSearch(command, {
       ...places,
+      scripts,
       cwd: join(root, files.inside ?? ''),
       // On a shared disk, downloads change the user's own folder meanwhile.
       excluded: [

@@ -25,7 +25,7 @@ import {
   planOutsideLayout,
 } from '../../core/outside-layout.ts'
 import { isPlainAbsolutePath } from '../../core/same-path.ts'
-import { readNamedFiles } from './facts.ts'
+import { readScripts } from './facts.ts'
 import { type CopyMounts, type Mount, resolveMountPoint } from './mounts.ts'
 import {
   findInCopy,
@@ -123,7 +123,7 @@ export class OutsideViews {
         isAtOrBelow(text.replace(/^.*:/s, ''), OUTSIDE_FOLDER + path),
       )
     const user = { cwd: join(origin, command.files?.inside ?? ''), home: given.home ?? '' }
-    const words = readNamedFiles(command, copy)
+    const words = readScripts(command, copy)
       .flatMap(({ name, text }) => readMentions(name, text).paths)
       .map(
         (word) =>

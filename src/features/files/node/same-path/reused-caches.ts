@@ -4,7 +4,7 @@ import { statSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { PROJECT_TOOLS, tryOrUndefined } from '../../../../base/index.ts'
 import type { Command } from '../../../../task/index.ts'
-import { readNamedFiles } from './facts.ts'
+import type { Script } from './facts.ts'
 
 const CACHED_PATH = /(?<![^\s"'=<>])(\.\/)?\.cache\/[\w./-]*/g
 
@@ -12,11 +12,12 @@ const CACHED_PATH = /(?<![^\s"'=<>])(\.\/)?\.cache\/[\w./-]*/g
 export function listReusedCaches(
   command: Command,
   copy: string,
+  scripts: readonly Script[],
   read: readonly string[],
   beganUnixMs: number,
 ): string[] {
   // Other programs have no log, so the paths in their scripts count.
-  const named = [{ name: '', text: command.argv.join(' ') }, ...readNamedFiles(command, copy)]
+  const named = [{ name: '', text: command.argv.join(' ') }, ...scripts]
     .flatMap(({ name, text }) => (name.endsWith('.py') ? [] : (text.match(CACHED_PATH) ?? [])))
     .map((word) => join(copy, command.files?.inside ?? '', word))
   const isOlder = (path: string): boolean => {

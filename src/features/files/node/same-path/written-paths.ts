@@ -11,10 +11,10 @@ import {
   isUsersOwnPlace,
   readMentions,
 } from '../../core/index.ts'
-import { readNamedFiles } from './facts.ts'
+import type { Script } from './facts.ts'
 
 interface WriteSearch {
-  readonly copy: string
+  readonly scripts: readonly Script[]
   /** The command's working folder and `$HOME`. */
   readonly cwd: string
   readonly home: string
@@ -28,15 +28,15 @@ interface WriteSearch {
 
 const isCache = (name: string): boolean => isMachineSpecificName(name) || PROJECT_TOOLS.cacheName.test(name)
 
-/** Reads the command's files, so call it before they are collected. @returns the search, which never rejects. */
+/** @returns the search, which never rejects. */
 export function prepareWriteSearch(command: Command, search: WriteSearch): () => Promise<string[]> {
-  const { copy, home, dataDir, excluded, beganUnixMs } = search
+  const { home, dataDir, excluded, beganUnixMs } = search
   const values = Object.entries(command.env).flatMap(([name, value]) =>
     PROJECT_TOOLS.cacheVariable.test(name) ? [] : value,
   )
   const mentioned = [
     ...[...command.argv, ...values].flatMap(findPathWords).map(({ word }) => word),
-    ...readNamedFiles(command, copy).flatMap(({ name, text }) => readMentions(name, text).paths),
+    ...search.scripts.flatMap(({ name, text }) => readMentions(name, text).paths),
   ].map((word) => resolvePathWord(word, search))
   const logged = search.logged.filter((path) => !PROJECT_TOOLS.libraryPlaces.test(path))
   // A folder stands for several files, unless it is the home folder or the like.

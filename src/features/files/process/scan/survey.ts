@@ -16,6 +16,7 @@ import {
   findOutsideRefusal,
   groupCrowds,
   isAboutProject,
+  isDataList,
   isMachineSpecificFolder,
   isUsersOwnPlace,
   type Mentions,
@@ -54,22 +55,25 @@ export class MentionCache {
       return undefined
     const [stamp, before] = [`${stats.size} ${stats.ctimeMs} ${stats.ino}`, this.known.get(place)]
     if (before?.stamp === stamp && Date.now() - stats.ctimeMs > LIMITS.folderFreshMs) return before
-    const bytesMax = LIST.test(place) ? LIMITS.surveyedListBytesMax : LIMITS.inspectedScriptBytesMax
+    const bytesMax = isDataList(place) ? LIMITS.surveyedListBytesMax : LIMITS.inspectedScriptBytesMax
     const bytes = tryOrUndefined(() => readEnds(place, stats.size, bytesMax)) ?? Buffer.alloc(0)
     if (!isUsual && bytes.includes(0)) return undefined
     const text = tryOrUndefined(() => decodeText(place, bytes)) ?? bytes.toString()
     // The cut in a large file may split a path.
     const { words, ...rest } = readMentions(place, bytes.length < stats.size ? withoutMiddleLine(text) : text)
     // The words of a text or a table say nothing about files.
-    const found = { words: LIST.test(place) ? new Set<string>() : words, ...rest, stamp, bytes: bytes.length }
+    const found = {
+      words: isDataList(place) ? new Set<string>() : words,
+      ...rest,
+      stamp,
+      bytes: bytes.length,
+    }
     if (this.bytes > 2 * LIMITS.surveyedBytesMax) this.known.clear()
     this.bytes = (this.known.size === 0 ? 0 : this.bytes - (before?.bytes ?? 0)) + bytes.length
     this.known.set(place, found)
     return found
   }
 }
-
-const LIST = /(?<!requirements[^/]*|args|config[^/]*)\.(txt|[ct]sv|jsonl|lst|list|scp)$/
 
 function withoutMiddleLine(text: string): string {
   const middle = text.length / 2
@@ -349,7 +353,7 @@ function selectReadable(files: readonly string[], inside: string): string[] {
   const prefix = inside === '' ? '' : `${inside}/`
   for (const path of files) {
     const own = path.startsWith(prefix) ? path.slice(prefix.length) : `a/b/${path}`
-    let rank = LIST.test(path) ? LIMITS.inputCrowdMax : 0
+    let rank = isDataList(path) ? LIMITS.inputCrowdMax : 0
     for (let at = own.indexOf('/'); at >= 0; at = own.indexOf('/', at + 1)) rank++
     const equal = ranks[rank] ?? []
     ranks[rank] = equal
