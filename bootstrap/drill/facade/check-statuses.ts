@@ -7,12 +7,21 @@ import type { Told } from './history.ts'
 export function checkStatuses(history: readonly Told[], ttlMs: number): readonly string[] {
   /** Until when a client certainly has something, by its own knowledge: `row 7 a`, `lease 12 b`. */
   const untilMs = new Map<string, number>()
+  const acks = Map.groupBy(
+    history.filter((one) => one.what === 'acknowledge'),
+    ({ id }) => id,
+  )
+  // Anybody may acknowledge a message, also a client whose claim has expired meanwhile.
+  const isAcknowledged = (one: Told): boolean =>
+    one.what === 'renew claim' && (acks.get(one.id) ?? []).some(({ sinceMs }) => sinceMs <= one.untilMs)
   return history
     .toSorted((one, other) => one.untilMs - other.untilMs)
     .flatMap((one) => {
       const has = thingOf(one)
       const isOver = has !== undefined && one.untilMs >= (untilMs.get(has) ?? 0)
-      const right = one.status === 200 || othersOf(one, isOver).includes(one.status)
+      const right = [200, ...othersOf(one, isOver), ...(isAcknowledged(one) ? [404] : [])].includes(
+        one.status,
+      )
       if (has !== undefined && one.status === 200) untilMs.set(has, expiryOf(one, ttlMs))
       return right ? [] : [`${one.client}: ${one.what} ${has ?? ''} was answered with ${one.status}`]
     })

@@ -122,6 +122,20 @@ describe('answers', () => {
       expect(checkStatuses([granted(0, 'a', 3), renewal(50, status)], TTL_MS)).toHaveLength(1)
   })
 
+  test('a claimed message is gone only if somebody has begun to acknowledge it, as its former claimer may', () => {
+    const history = (status: number, ack: Told) => [
+      claimed(0, 'a', 'x', 1),
+      claimed(110, 'b', 'x', 1),
+      told(130, { what: 'renew claim', node: 'b', id: 1 }, { status }),
+      ack,
+    ]
+    const late = acknowledged(10, 1, { tries: 3, untilMs: 140 })
+    expect(checkStatuses(history(404, late), TTL_MS)).toEqual([])
+    expect(checkStatuses(history(409, late), TTL_MS)).toHaveLength(1)
+    expect(checkStatuses(history(404, acknowledged(10, 2)), TTL_MS)).toHaveLength(1)
+    expect(checkStatuses(history(404, acknowledged(140, 1)), TTL_MS)).toHaveLength(1)
+  })
+
   test('a second attempt may find that the first one has succeeded', () => {
     const gone = { status: 404, tries: 2 }
     expect(checkStatuses([granted(0, 'a', 3), released(10, 'a', 3, gone)], TTL_MS)).toEqual([])
