@@ -122,6 +122,12 @@ describe.runIf(canRunLaptopAndDesk()).each(['allowed', 'forbidden'] as const)(
         'jobs/site.local',
         'sh jobs/run',
       ],
+      [
+        'the config of a script that gets many small files',
+        `touch $(seq -f part%g 20); echo '. ./conf.sh; sh -c "$WRITE"' >run.sh`,
+        'conf.sh',
+        'sh run.sh part*',
+      ],
       ['a Makefile', `printf 'all:\\n\\tsh -c "$$WRITE"\\n' >Makefile`, 'Makefile', 'make -s'],
     ])('an output is named whose path stands only in %s', async (_, layout, file, command) => {
       open()

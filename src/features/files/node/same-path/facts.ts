@@ -147,6 +147,7 @@ export interface Script {
   readonly text: string
 }
 
+/** Files of an unknown kind are counted apart, so that data cannot crowd out scripts. */
 const SCRIPTS_MAX = 16
 /** A larger file of an unknown kind is data, unless it is the program. */
 const UNKNOWN_SCRIPT_BYTES_MAX = 32 * 1024
@@ -158,22 +159,24 @@ export function readScripts(command: Command, copy: string): Script[] {
   const programs = command.argv.slice(0, /^((ba|z)?sh|python[\d.]*)$/.test(command.argv[0]) ? 2 : 1)
   const isScript = (name: string): boolean =>
     PROJECT_TOOLS.scriptsAndConfigs.test(name) || programs.includes(name)
+  const counts = { known: 0, unknown: 0 }
   for (const { text, folder } of texts) {
     // A script may have any name, such as `job.pbs`, and may spell its own folder as `$HERE/`.
     const names = [...new Set(listWords(text))].flatMap(
       (word) => PROJECT_TOOLS.scriptsOfRunners.get(word) ?? word.replace(/^\$[^/]*\//, ''),
     )
-    const others = names.filter((name) => mayBeScript(name) && !isDataList(name))
-    for (const name of [...names.filter(isScript), ...others])
+    for (const name of names.filter((one) => isScript(one) || (mayBeScript(one) && !isDataList(one))))
       for (const path of [join(start, name), join(folder, name)]) {
         if (!path.startsWith(`${copy}/`) || tried.has(path)) continue
-        if (texts.length > SCRIPTS_MAX || tried.add(path).size > LIMITS.followedNamesMax) break
+        const kind = isScript(name) ? 'known' : 'unknown'
+        if (counts[kind] >= SCRIPTS_MAX || tried.add(path).size > LIMITS.followedNamesMax) break
         const stats = tryOrUndefined(() => lstatSync(path, { throwIfNoEntry: false }))
-        if (!isSmallFile(stats) || (!isScript(name) && stats.size > UNKNOWN_SCRIPT_BYTES_MAX)) continue
+        if (!isSmallFile(stats) || (kind === 'unknown' && stats.size > UNKNOWN_SCRIPT_BYTES_MAX)) continue
         const found = tryOrUndefined(() => readFileSync(path, 'utf8'))
         if (found === undefined || found.includes('\0')) continue
         // The first line tells the language.
         const code = (/^#!.*/.exec(found)?.[0] ?? '') + withoutComments(found)
+        counts[kind]++
         texts.push({ name, text: code, folder: dirname(path) })
       }
   }
