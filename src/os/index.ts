@@ -12,6 +12,7 @@ export {
 export { deleteTree } from './delete-tree.ts'
 export { keepDiskReserve, readFreeBytes, releaseDiskReserveIfFull } from './disk-reserve.ts'
 export { makeFolder, makeFolderSync, replaceFileSync, syncPath, syncPathSync, syncTree } from './durable.ts'
+export { readEnds } from './file-ends.ts'
 export { ignoresModes, isOpenByConsent, UNSUPPORTED_CODES } from './file-modes.ts'
 export { CONTAINER_CHANGES_SCRIPT } from './linux/container-changes.ts'
 export { KERNEL_FOLDERS, readUserNamespaceSettings } from './linux/kernel-files.ts'

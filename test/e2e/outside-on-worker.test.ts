@@ -128,6 +128,18 @@ describe.runIf(canRunLaptopAndDesk()).each(['allowed', 'forbidden'] as const)(
         'conf.sh',
         'sh run.sh part*',
       ],
+      [
+        'the last of forty configs',
+        `for n in $(seq 40); do touch c$n.sh; echo ". ./c$n.sh"; done >run.sh; echo 'sh -c "$WRITE"' >>run.sh`,
+        'c40.sh',
+        'sh run.sh',
+      ],
+      [
+        'a long file of an unknown kind',
+        `seq -f 'V%g=1' 9000 >settings; echo '. ./settings; sh -c "$WRITE"' >run.sh`,
+        'settings',
+        'sh run.sh',
+      ],
       ['a Makefile', `printf 'all:\\n\\tsh -c "$$WRITE"\\n' >Makefile`, 'Makefile', 'make -s'],
     ])('an output is named whose path stands only in %s', async (_, layout, file, command) => {
       open()
@@ -135,6 +147,20 @@ describe.runIf(canRunLaptopAndDesk()).each(['allowed', 'forbidden'] as const)(
         ${RUN} --env 'WRITE=echo 1 >$OUT' -- ${command}`)
       expect(mesh.account.sh('cat left; rm left')).toBe('1\n')
       expect(err).toContain(`${mesh.account.home}/left stays on desk`)
+    })
+
+    it('the outputs in a list of data are named, and many in one folder by that folder', async () => {
+      open()
+      const { home } = mesh.account
+      mesh.account.sh('mkdir many a b c d')
+      const { err } =
+        await does(`seq -f '${home}/many/%g' 3000 >outputs.txt; printf '${home}/%s/one\\n' a b c d >>outputs.txt
+        ${RUN} --verbose -- sh -c 'while read -r out; do echo 1 >"$out"; done <outputs.txt'`)
+      mesh.account.sh('rm -r many a b c d')
+      const named = Array.from(err.matchAll(/(\S+) stays on desk/g), ([, path = '']) =>
+        path.slice(home.length),
+      )
+      expect(named.sort()).toEqual(['/a/one', '/b/one', '/c/one', '/d/one', '/many'])
     })
 
     it('concurrent tasks have their own versions, also in `exec` after a restart of the node', async () => {

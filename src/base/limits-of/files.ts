@@ -40,7 +40,9 @@ export const FILES_LIMITS = {
   searchedResultBytesMax: 32 * MiB,
   /** Paths that are tried in order to find the scripts of a command, before it gets a mount that only its earlier results suggest. */
   followedNamesMax: 20_000,
-  /** Paths outside its copy that a command mentions, and at which the worker looks for its output afterwards. Output at further ones is not named. */
+  /** The scripts and configs of a command in which a worker looks for its outputs, together. Other texts that it names have as much again. */
+  followedBytesMax: 4 * MiB,
+  /** Folders outside its copy that a command mentions, and in which the worker looks for its output afterwards. In further ones it finds only new files. */
   writtenPathsMax: 100,
   /** The paths that one Python process logs as missing, as read and as written. */
   loggedPathsMax: 256,

@@ -106,7 +106,6 @@ class FilesStep implements AttemptStep {
   private readonly unwanted = new AbortController()
   private hasStarted = false
   private stopped: StopCause | 'stopped' | undefined
-  private beganUnixMs: number | undefined
   private live: LiveSender | undefined
 
   constructor(parts: FilesStepParts, init: StepInit) {
@@ -127,13 +126,12 @@ class FilesStep implements AttemptStep {
     const notices = await this.fillCopy().catch(throwAsStepFailure)
     this.sendLiveFiles()
     const copy = this.parts.files.findCopy(this.init.record)
-    this.beganUnixMs = Date.now()
     return {
       ...enterCopy(this.parts, this.init),
       notices: notices.map((notice) => `populi: ${notice}\n`).join(''),
       copy: copy && this.describeCopy(copy.folder),
       saved: {
-        copy: copy && { folder: copy.folder, git: copy.git, beganUnixMs: this.beganUnixMs },
+        copy: copy && { folder: copy.folder, git: copy.git, beganUnixMs: copy.beganUnixMs },
         paths: this.parts.samePath?.save(this.init.record),
       },
     }
@@ -158,7 +156,6 @@ class FilesStep implements AttemptStep {
     if (copy === undefined) return undefined
     const { files, samePath } = this.parts
     files.resume(this.init.record, copy)
-    this.beganUnixMs = copy.beganUnixMs
     samePath?.restore(this.init.record, paths)
     // This also takes its database again, and finds the path of a command that a version before 0.7 has started.
     samePath?.choosePath(this.init.record, samePath.databaseEnds).catch(() => undefined)
@@ -234,7 +231,7 @@ class FilesStep implements AttemptStep {
 
   private async withFiles(outcome: Outcome, end: End): Promise<Partial<Outcome>> {
     try {
-      const { missed = [], findLeft } = this.parts.samePath?.inspect(this.init, this.beganUnixMs) ?? {}
+      const { missed = [], findLeft } = (await this.parts.samePath?.inspect(this.init)) ?? {}
       const files = await this.storeFiles({ ...outcome, ...end }, this.unwanted.signal)
       if (files === undefined) return {}
       // A submitter before version 0.7 ignores these causes.

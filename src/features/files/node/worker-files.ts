@@ -85,7 +85,7 @@ interface Attempt {
   /** Its submitter is no admin, and may read only inside the copy. */
   readonly isConfined: boolean
   readonly checkpoint: string | undefined
-  copy?: Pick<SyncedCopy, 'folder' | 'git' | 'keep' | 'copies' | 'remembered'>
+  copy?: Pick<SyncedCopy, 'folder' | 'git' | 'keep' | 'copies' | 'remembered' | 'beganUnixMs'>
   stopSaving?: StopTimer
   /** The time of its newest checkpoint. */
   savedUnixMs?: number | undefined

@@ -1,13 +1,12 @@
 /** Reads which paths the tools of a folder have remembered. */
 
-import { existsSync, lstatSync, readFileSync, type Stats } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { glob, lstat, readdir, readFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
-import { LIMITS, PROJECT_TOOLS, tryOrUndefined } from '../../../../base/index.ts'
+import { LIMITS, PROJECT_TOOLS } from '../../../../base/index.ts'
 import { listBuildFolders } from '../../../../os/index.ts'
 import type { Command } from '../../../../task/index.ts'
-import { isDataList, mayBeScript } from '../../core/index.ts'
 import { namesPath, type PathFacts } from '../../core/same-path.ts'
 
 export interface Place {
@@ -109,7 +108,7 @@ export async function mayRunProgram(
   return false
 }
 
-const withoutComments = (text: string): string => text.replace(/(^|\s)#.*$/gm, '')
+export const withoutComments = (text: string): string => text.replace(/(^|\s)#.*$/gm, '')
 
 /** A virtual environment that was made under the origin's path activates nothing at another. */
 async function hasEnvironmentOf(origin: string, copy: string): Promise<boolean> {
@@ -140,47 +139,6 @@ export async function readProgram(command: Command, copy: string): Promise<strin
     .filter((path) => path.endsWith('.py') && !path.startsWith('../'))
   const texts = await Promise.all(scripts.map((path) => readSmallFile(join(copy, path))))
   return [commandText(command), ...texts].join('\n')
-}
-
-export interface Script {
-  readonly name: string
-  readonly text: string
-}
-
-/** Files of an unknown kind are counted apart, so that data cannot crowd out scripts. */
-const SCRIPTS_MAX = 16
-/** A larger file of an unknown kind is data, unless it is the program. */
-const UNKNOWN_SCRIPT_BYTES_MAX = 32 * 1024
-
-/** The scripts and configs in the copy that the command names, and those that they name. It runs for every task, and the copy is on a local disk. */
-export function readScripts(command: Command, copy: string): Script[] {
-  const start = join(copy, command.files?.inside ?? '')
-  const [texts, tried] = [[{ name: '', text: commandText(command), folder: start }], new Set<string>()]
-  const programs = command.argv.slice(0, /^((ba|z)?sh|python[\d.]*)$/.test(command.argv[0]) ? 2 : 1)
-  const isScript = (name: string): boolean =>
-    PROJECT_TOOLS.scriptsAndConfigs.test(name) || programs.includes(name)
-  const counts = { known: 0, unknown: 0 }
-  for (const { text, folder } of texts) {
-    // A script may have any name, such as `job.pbs`, and may spell its own folder as `$HERE/`.
-    const names = [...new Set(listWords(text))].flatMap(
-      (word) => PROJECT_TOOLS.scriptsOfRunners.get(word) ?? word.replace(/^\$[^/]*\//, ''),
-    )
-    for (const name of names.filter((one) => isScript(one) || (mayBeScript(one) && !isDataList(one))))
-      for (const path of [join(start, name), join(folder, name)]) {
-        if (!path.startsWith(`${copy}/`) || tried.has(path)) continue
-        const kind = isScript(name) ? 'known' : 'unknown'
-        if (counts[kind] >= SCRIPTS_MAX || tried.add(path).size > LIMITS.followedNamesMax) break
-        const stats = tryOrUndefined(() => lstatSync(path, { throwIfNoEntry: false }))
-        if (!isSmallFile(stats) || (kind === 'unknown' && stats.size > UNKNOWN_SCRIPT_BYTES_MAX)) continue
-        const found = tryOrUndefined(() => readFileSync(path, 'utf8'))
-        if (found === undefined || found.includes('\0')) continue
-        // The first line tells the language.
-        const code = (/^#!.*/.exec(found)?.[0] ?? '') + withoutComments(found)
-        counts[kind]++
-        texts.push({ name, text: code, folder: dirname(path) })
-      }
-  }
-  return texts.slice(1)
 }
 
 /** Whether the program names an SQLite database that its copy has. */
@@ -215,8 +173,8 @@ async function findTrackerNeed(
   return (await Promise.all(files)).some((text) => trackerName.test(text)) ? 'preferred' : undefined
 }
 
-const listWords = (text: string): string[] =>
-  text.split(/[\s;&|"'():=]+/, LIMITS.inspectedPathsMax).filter(Boolean)
+export const listWords = (text: string): string[] =>
+  text.split(/[\s;&|"'`():=<>]+/, LIMITS.inspectedPathsMax).filter(Boolean)
 
 /** With one copy and no environment in it, only an install under the origin's path could matter, and that needs a Python package. */
 async function listEditableFiles(command: Command, { copy, copies, searchPath }: Place): Promise<string[]> {
@@ -273,8 +231,7 @@ const listNames = (folder: string): Promise<string[]> => readdir(folder).catch((
 /** Anything but a small regular file reads as empty, because a command may have left a named pipe or a link there. */
 async function readSmallFile(path: string): Promise<string> {
   const stats = await lstat(path).catch(() => undefined)
-  return isSmallFile(stats) ? readFile(path, 'utf8').catch(() => '') : ''
+  return stats?.isFile() && stats.size <= LIMITS.inspectedScriptBytesMax
+    ? readFile(path, 'utf8').catch(() => '')
+    : ''
 }
-
-const isSmallFile = (stats: Stats | undefined): stats is Stats =>
-  stats?.isFile() === true && stats.size <= LIMITS.inspectedScriptBytesMax

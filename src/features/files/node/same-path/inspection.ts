@@ -1,7 +1,7 @@
 /** Finds out what a command has missed on this worker, and what it has left outside its copy (ADR 0144). */
 
 import { basename, join } from 'node:path'
-import { isAtOrBelow, NAMED_MAX, PROJECT_TOOLS } from '../../../../base/index.ts'
+import { isAtOrBelow, LIMITS, NAMED_MAX, PROJECT_TOOLS } from '../../../../base/index.ts'
 import { executionIdOf, type Host } from '../../../../node/index.ts'
 import {
   type Command,
@@ -11,11 +11,11 @@ import {
 } from '../../../../task/index.ts'
 import { translateMissedPaths } from '../../core/missed-paths.ts'
 import { locateInCopy, locateInHome } from '../../core/outside-layout.ts'
-import { readScripts } from './facts.ts'
 import { hasData } from './outside-files.ts'
 import { findCommandHome, readPlainOutsidePaths } from './outside-views.ts'
 import { PathWatch } from './path-watch.ts'
 import { listReusedCaches } from './reused-caches.ts'
+import { readScripts } from './scripts.ts'
 import type { View } from './views.ts'
 import { prepareWriteSearch } from './written-paths.ts'
 
@@ -27,11 +27,10 @@ export interface Findings {
   readonly findLeft?: () => Promise<PathLeftOnWorker[]>
 }
 
-/** The times of files come from a clock that the kernel advances only at its ticks, which are up to 10 ms apart. */
-const FILE_CLOCK_LAG_MS = 20
-
 const mark = (because: string, paths: readonly string[]): PathLeftOnWorker[] =>
-  paths.slice(0, NAMED_MAX).map((path) => ({ path, because }))
+  paths
+    .slice(0, because === 'elsewhere' ? LIMITS.inputCrowdMax : NAMED_MAX)
+    .map((path) => ({ path, because }))
 
 export class Inspection {
   private readonly host: Host
@@ -72,9 +71,8 @@ export class Inspection {
     return mounts.filter(({ path }) => placeholders.some((one) => one.path === path))
   }
 
-  /** @param command with the words that it has run with. */
-  end(command: Command, startedUnixMs: number): Findings {
-    const beganUnixMs = startedUnixMs - FILE_CLOCK_LAG_MS
+  /** @param command with the words that it has run with. @param beganUnixMs by the clock of files, which lags behind that of the node. */
+  async end(command: Command, beganUnixMs: number): Promise<Findings> {
     const { host, record, copy } = this
     const { files, argv } = command
     if (files === undefined) return {}
@@ -95,7 +93,7 @@ export class Inspection {
     const empty = this.listPlaceholders().filter(
       ({ path, target }) => !hasData(locateInCopy(copy, path)) && tested?.includes(target) !== false,
     )
-    const scripts = readScripts(command, copy)
+    const scripts = await readScripts(command, copy)
     const reused = files.watch
       ? listReusedCaches(command, copy, scripts, log?.read.map(locate) ?? [], beganUnixMs)
       : []

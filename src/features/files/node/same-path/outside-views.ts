@@ -17,7 +17,7 @@ import {
 } from '../../../../base/index.ts'
 import type { Host } from '../../../../node/index.ts'
 import type { Command, WorkerTask } from '../../../../task/index.ts'
-import { findOutsideRefusal, readMentions } from '../../core/index.ts'
+import { findOutsideRefusal, isDataList } from '../../core/index.ts'
 import {
   locateInCopy,
   locateInHome,
@@ -25,7 +25,6 @@ import {
   planOutsideLayout,
 } from '../../core/outside-layout.ts'
 import { isPlainAbsolutePath } from '../../core/same-path.ts'
-import { readScripts } from './facts.ts'
 import { type CopyMounts, type Mount, resolveMountPoint } from './mounts.ts'
 import {
   findInCopy,
@@ -37,6 +36,7 @@ import {
   takeMovedOutputs,
   unlinkBeside,
 } from './outside-files.ts'
+import { readScripts } from './scripts.ts'
 import { namesOutsidePath } from './translation.ts'
 import type { View } from './views.ts'
 
@@ -67,8 +67,14 @@ export class OutsideViews {
    * @param isShared other commands run in the copy.
    * @throws CodedError `files.no_outside_mount`, `files.unwritable`
    */
-  add(record: WorkerTask, command: Command, view: View, cause: string | undefined, isShared: boolean): View {
-    const facts = this.readFacts(record, command, view)
+  async add(
+    record: WorkerTask,
+    command: Command,
+    view: View,
+    cause: string | undefined,
+    isShared: boolean,
+  ): Promise<View> {
+    const facts = await this.readFacts(record, command, view)
     const outside = planOutsideLayout(facts)
     const node = this.host.identity.nodeId
     const reason =
@@ -101,7 +107,11 @@ export class OutsideViews {
     return { ...view, mount, outside, warnings }
   }
 
-  private readFacts(record: WorkerTask, command: Command, { copy, mount, isConfined }: View): OutsideFacts {
+  private async readFacts(
+    record: WorkerTask,
+    command: Command,
+    { copy, mount, isConfined }: View,
+  ): Promise<OutsideFacts> {
     const { host, mounts } = this
     const [given, origin, home] = [
       readPlainOutsidePaths(record),
@@ -123,8 +133,9 @@ export class OutsideViews {
         isAtOrBelow(text.replace(/^.*:/s, ''), OUTSIDE_FOLDER + path),
       )
     const user = { cwd: join(origin, command.files?.inside ?? ''), home: given.home ?? '' }
-    const words = readScripts(command, copy)
-      .flatMap(({ name, text }) => readMentions(name, text).paths)
+    const words = (await readScripts(command, copy))
+      // A table of results names the paths of earlier runs.
+      .flatMap(({ name, paths }) => (isDataList(name) ? [] : paths))
       .map(
         (word) =>
           ({

@@ -4,7 +4,7 @@ import { statSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { PROJECT_TOOLS, tryOrUndefined } from '../../../../base/index.ts'
 import type { Command } from '../../../../task/index.ts'
-import type { Script } from './facts.ts'
+import type { Script } from './scripts.ts'
 
 const CACHED_PATH = /(?<![^\s"'=<>])(\.\/)?\.cache\/[\w./-]*/g
 

@@ -267,7 +267,9 @@ export class SamePath {
     await this.copyTurns.run(chosen.copy, async () =>
       this.addView(
         record,
-        hasOutside ? this.outside.add(record, command, chosen, cause, this.isShared(record, chosen)) : chosen,
+        hasOutside
+          ? await this.outside.add(record, command, chosen, cause, this.isShared(record, chosen))
+          : chosen,
       ),
     )
   }
@@ -400,9 +402,10 @@ export class SamePath {
   }
 
   /** Call it before the results of the ended command are collected. */
-  inspect({ record, command }: StepInit, beganUnixMs: number | undefined): Findings {
+  async inspect({ record, command }: StepInit): Promise<Findings> {
+    const { beganUnixMs } = this.files.findCopy(record) ?? {}
     if (command === undefined || beganUnixMs === undefined) return {}
-    return this.inspectionOf(record)?.end(this.translate(record, command), beganUnixMs) ?? {}
+    return (await this.inspectionOf(record)?.end(this.translate(record, command), beganUnixMs)) ?? {}
   }
 
   /** Call it when the command has ended, before its results are collected. Never rejects. */

@@ -2,16 +2,23 @@
 
 import { access, constants, lstat, opendir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { findPathWords, isAtOrBelow, LIMITS, PROJECT_TOOLS, resolvePathWord } from '../../../../base/index.ts'
+import {
+  findPathWords,
+  isAtOrBelow,
+  LIMITS,
+  NAMED_MAX,
+  PROJECT_TOOLS,
+  resolvePathWord,
+} from '../../../../base/index.ts'
 import type { Command } from '../../../../task/index.ts'
 import {
+  ancestorFoldersOf,
   areOverlapping,
   findOutsideRefusal,
   isMachineSpecificName,
   isUsersOwnPlace,
-  readMentions,
 } from '../../core/index.ts'
-import type { Script } from './facts.ts'
+import type { Script } from './scripts.ts'
 
 interface WriteSearch {
   readonly scripts: readonly Script[]
@@ -36,30 +43,36 @@ export function prepareWriteSearch(command: Command, search: WriteSearch): () =>
   )
   const mentioned = [
     ...[...command.argv, ...values].flatMap(findPathWords).map(({ word }) => word),
-    ...search.scripts.flatMap(({ name, text }) => readMentions(name, text).paths),
+    ...search.scripts.flatMap(({ paths }) => paths),
   ].map((word) => resolvePathWord(word, search))
   const logged = search.logged.filter((path) => !PROJECT_TOOLS.libraryPlaces.test(path))
   // A folder stands for several files, unless it is the home folder or the like.
   const folders = Array.from(Map.groupBy(logged, dirname), ([folder, files]) =>
     files.length > 1 ? folder : [],
   ).flat()
-  const { ordinary = [], refused = [] } = Object.groupBy([...mentioned, ...folders, ...logged], (path) =>
-    findOutsideRefusal(path, { home, dataDir }) === undefined ? 'ordinary' : 'refused',
-  )
+  const isOrdinary = (path: string): boolean => findOutsideRefusal(path, { home, dataDir }) === undefined
+  const ordinary = [...mentioned, ...folders, ...logged].filter(isOrdinary)
   // Libraries write into hidden folders all the time, so only those count that the project has chosen.
-  const chosen = refused.filter(
-    (path) => mentioned.includes(path) && isUsersOwnPlace(path, home) && !areOverlapping(path, dataDir),
+  const chosen = mentioned.filter(
+    (path) => !isOrdinary(path) && isUsersOwnPlace(path, home) && !areOverlapping(path, dataDir),
   )
-  const paths = [...new Set([...ordinary.filter((path) => !path.split('/').some(isCache)), ...chosen])]
-    .filter((path) => !excluded.some((one) => isAtOrBelow(path, one)))
-    .slice(0, LIMITS.writtenPathsMax)
+  const paths = [
+    ...new Set([...ordinary.filter((path) => !path.split('/').some(isCache)), ...chosen]),
+  ].filter((path) => !excluded.some((one) => isAtOrBelow(path, one)))
   return async () => {
-    const written: string[] = []
+    const written = new Set<string>()
+    let foldersLeft: number = LIMITS.writtenPathsMax
     // A folder comes before what is in it.
-    for (const path of paths.sort())
-      if (!written.some((one) => isAtOrBelow(path, one)) && (await hasNewFile(path, beganUnixMs, excluded)))
-        written.push(path)
-    return written
+    for (const path of paths.sort()) {
+      if ([...ancestorFoldersOf([path])].some((one) => written.has(one))) continue
+      const stats = await stat(path).catch(() => undefined)
+      if (stats === undefined || (stats.isDirectory() && stats.ctimeMs < beganUnixMs && foldersLeft-- <= 0))
+        continue
+      if (await hasNewFile(path, beganUnixMs, excluded)) written.add(path)
+    }
+    return Array.from(Map.groupBy(written, dirname), ([folder, files]) =>
+      files.length > NAMED_MAX && isOrdinary(folder) ? folder : files,
+    ).flat()
   }
 }
 

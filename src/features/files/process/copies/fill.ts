@@ -67,6 +67,8 @@ export interface SyncedCopy extends TreeSize {
   /** The absolute path of the copy. */
   readonly folder: string
   readonly git?: GitState | undefined
+  /** When it was filled for its commands, by the clock of its file system. */
+  readonly beganUnixMs?: number | undefined
   /** All copies of the folder, the paths that stay in them, and those of its own paths that its results name. */
   readonly copies?: readonly string[] | undefined
   readonly keep?: readonly string[] | undefined

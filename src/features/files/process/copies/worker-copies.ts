@@ -143,7 +143,7 @@ export class WorkerCopies {
       const detail = `${resumes?.checkpoint ? ' with only its checkpoints' : ' afresh'}, because the files of its last attempt could not be put back`
       const lost = notice('files.restarted', { task: 'the task', detail }).map(({ text }) => text)
       const notices = resumes && !isResumed ? { notices: [...(filled.notices ?? []), ...lost] } : {}
-      return { ...filled, ...notices, ...this.listNeighbours(copy) }
+      return { ...filled, beganUnixMs: atMs, ...notices, ...this.listNeighbours(copy) }
     } catch (thrown) {
       this.baselines.dropIndex(copy)
       throw thrown
@@ -176,7 +176,7 @@ export class WorkerCopies {
     if (!copy?.allows({ type: 'reenter', execution })) return null
     const {
       folder,
-      state: { git, server },
+      state: { git, server, filledMs },
     } = copy
     if (statIfExists(folder) === undefined) {
       this.copies.delete(copy, server === undefined ? { resultsOf: execution } : { dataOf: server })
@@ -184,7 +184,7 @@ export class WorkerCopies {
     this.baselines.discardLatestSetup(copy)
     copy.apply({ type: 'reenter', execution })
     await copy.syncState()
-    return { folder, ...(git && { git }), ...this.listNeighbours(copy) }
+    return { folder, beganUnixMs: filledMs ?? Date.now(), ...(git && { git }), ...this.listNeighbours(copy) }
   }
 
   /** Lets `execution` share the copy of the execution `beside`, unless it still holds another one from a failed try. */

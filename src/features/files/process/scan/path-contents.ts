@@ -1,7 +1,8 @@
 /** Measures a path that could travel with a task, and notes what decides how. */
 
-import { closeSync, lstatSync, opendirSync, openSync, readSync, realpathSync, statSync } from 'node:fs'
+import { lstatSync, opendirSync, realpathSync, statSync } from 'node:fs'
 import { isAtOrBelow, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
+import { readEnds } from '../../../../os/index.ts'
 import { isMachineSpecificName, isPythonEnvironment, mayBeScript, mayMention } from '../../core/index.ts'
 
 export interface PathContents {
@@ -22,19 +23,6 @@ const OBJECT_NAME = /\.(o|obj|a|so(\.[\d.]+)?|dylib|py[cod]|rlib)$/
 const OBJECT_HEADER = /^(7f454c46|c[ef]faedfe|cafebabe|213c6172)/
 const CHECKPOINT_NAME =
   /(\.ckpt|\.safetensors|\.keras|(last|best|model|ckpt|checkpoint|epoch|step)[^/]*\.(pth?|bin|tar|h5))$/i
-
-/** @returns the first and the last `bytesMax / 2` bytes of a larger file. */
-export function readEnds(place: string, size: number, bytesMax: number): Buffer {
-  const [file, bytes] = [openSync(place, 'r'), Buffer.alloc(Math.min(size, bytesMax))]
-  try {
-    const half = size > bytesMax ? bytesMax / 2 : size
-    readSync(file, bytes, 0, half, 0)
-    if (half < size) readSync(file, bytes, half, half, size - half)
-    return bytes
-  } finally {
-    closeSync(file)
-  }
-}
 
 /** Compiled code belongs to one machine. The content decides, since `.obj` is also a format of meshes. */
 const isCompiled = (place: string): boolean =>

@@ -10,7 +10,7 @@ import {
   tryOrUndefined,
 } from '../../../../base/index.ts'
 import { decodeText } from '../../../../node/text-files/index.ts'
-import { listBuildFolders } from '../../../../os/index.ts'
+import { listBuildFolders, readEnds } from '../../../../os/index.ts'
 import {
   ancestorFoldersOf,
   findOutsideRefusal,
@@ -30,7 +30,7 @@ import type { FoundPath, Survey, SurveyRequest } from '../../spec.ts'
 import type { EarlierResults } from './earlier-results.ts'
 import type { GitView } from './git-view.ts'
 import { NamedInputs } from './named-inputs.ts'
-import { measurePath, type PathContents, readEnds } from './path-contents.ts'
+import { measurePath, type PathContents } from './path-contents.ts'
 import { scanFolder } from './scan.ts'
 
 /** A word of the command, a variable or a file. */
