@@ -28,7 +28,7 @@ export {
 } from './codec.ts'
 export { collectGarbage } from './collect-garbage.ts'
 export { findLimitBlockers, hasResourceLimits, isLimitBlocker, type LimitBlocker } from './command-limits.ts'
-export { quoteForShell } from './command-line.ts'
+export { carryVariables, quoteForShell } from './command-line.ts'
 export { isOrdinarySetting, looksLikeCredential } from './credential-variables.ts'
 export {
   type CudaBuild,
@@ -64,6 +64,7 @@ export * from './ids.ts'
 export { inputDifferenceSchema } from './input-difference.ts'
 export { isDataCacheName, listLeftFileNotices } from './left-file-notices.ts'
 export { LIMITS } from './limits.ts'
+export { formatLocale, LOCALE_NAMES, LOCALE_VARIABLE, parseLocale } from './locale.ts'
 export { type LogFields, type Logger, silentLogger } from './logger.ts'
 export {
   formatFirstFew,

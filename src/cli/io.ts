@@ -71,7 +71,7 @@ interface ProcessIo extends CliIo {
 export function createProcessIo(): ProcessIo {
   let caught: { readonly signal: TerminationSignal; readonly at: number } | undefined
   return {
-    env: process.env,
+    env: restoreFunctions(process.env),
     get cwd() {
       return currentFolder()
     },
@@ -159,3 +159,13 @@ function writeError(cause: NodeJS.ErrnoException, name: string, isTerminal: bool
 
 /** One function for all callers, so that a stream of the process gets it once. */
 const ignoreError = (): undefined => undefined
+
+/** The launcher of the packages passes the exported functions of bash in one variable, each after a record separator. */
+function restoreFunctions(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  for (const text of env['POPULI_FUNCTIONS']?.split('\x1e').slice(1) ?? []) {
+    const at = text.indexOf('=')
+    if (at > 0) env[text.slice(0, at)] = text.slice(at + 1)
+  }
+  delete env['POPULI_FUNCTIONS']
+  return env
+}

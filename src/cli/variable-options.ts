@@ -4,11 +4,13 @@ import { isAbsolute, relative } from 'node:path'
 import {
   CodedError,
   describeFileError,
+  formatLocale,
   formatNoticeLines,
   formatSize,
   includesTask,
   invalidInput,
   LIMITS,
+  LOCALE_VARIABLE,
   looksLikeCredential,
   notice,
   rangesOfTask,
@@ -125,7 +127,8 @@ export async function addTaskVariables<Request extends Pick<RunRequest, 'folder'
     .map((file) => relative(folder.path, absolutePath(io, file)))
     .filter((path) => !path.startsWith('../') && !folder.also.includes(path))
   const keep = [...new Set([...(folder.keep ?? []), ...inside])]
-  const env = { ...umaskVariableOf(io), ...variables.env }
+  const locale = options.exported && { [LOCALE_VARIABLE]: formatLocale({ ...io.env, ...variables.env }) }
+  const env = { ...umaskVariableOf(io), ...locale, ...variables.env }
   return { ...request, ...variables, env, ...(inside.length > 0 && { folder: { ...folder, keep } }) }
 }
 

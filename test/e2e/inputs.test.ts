@@ -1,5 +1,5 @@
 /** A command finds what it finds at home. The worker is a plain account that cannot enter the user's folders. */
-import { mkdirSync } from 'node:fs'
+import { existsSync, mkdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { canRunLaptopAndDesk, LaptopAndDesk } from './support/laptop-and-desk.ts'
@@ -139,6 +139,50 @@ describe.runIf(canRunLaptopAndDesk())('2 real nodes', () => {
     )
 
     expect(await type(`${before} ${RUN} --inputs all -- ${command}`)).toEqual({ ...atHome, err: '' })
+  })
+
+  it('an exported function that the project calls goes along, with the functions and paths in it', async () => {
+    const type = await openProject(`mkdir ~/sets; echo 1 >~/sets/a; echo 'seq 2' >t.sh`)
+    const run = (rest: string) =>
+      type(
+        `bash -c 'show() { cat ~/sets/a; }; seq() { show; }; unused() { :; }; export -f show seq unused; ${rest}'`,
+      )
+    expect((await run(`${RUN} -- bash t.sh`)).err).toContain('the function seq')
+    for (const project of ['', 'setup = "true"']) {
+      await type(`echo '${project}' >populi.project.toml`)
+      expect(
+        await run(`${RUN} --inputs all -- bash -c "bash t.sh; compgen -A function | wc -l"`),
+      ).toMatchObject({
+        code: 0,
+        out: '1\n2',
+      })
+    }
+  })
+
+  describe.runIf(existsSync('/usr/share/i18n/locales/de_DE'))('the locale', () => {
+    const SORT = `touch a B c; echo 'echo [aBc]; ls [aBc] | LANG=C sort | xargs; /usr/bin/printf "%.1f" 2' >t.sh`
+
+    it('orders and formats as at home, although the worker has not installed it', async () => {
+      const type = await openProject(`${SORT}; localedef --no-archive -i de_DE -f UTF-8 ~/de_DE.UTF-8`)
+      const german = 'export LOCPATH=~ LANG=de_DE.UTF-8; unset LC_ALL;'
+      const atHome = await type(`${german} bash t.sh`)
+      expect(atHome.out).toBe('a B c\nB a c\n2,0')
+      expect(await type(`${german} ${RUN} --inputs project -- bash t.sh`)).toEqual(atHome)
+      for (const other of ['--inputs git --', '--inputs project -- LC_ALL=C'])
+        expect(await type(`${german} ${RUN} ${other} bash t.sh`)).toMatchObject({
+          out: 'B a c\nB a c\n2.0',
+          err: '',
+        })
+    })
+
+    it('is named if the worker cannot make it, and the command depends on it', async () => {
+      const type = await openProject(SORT)
+      const run = `unset LC_ALL; LANG=xx_XX.UTF-8 ${RUN} --inputs project --`
+      expect((await type(`${run} bash t.sh`)).err).toMatch(
+        /^populi: desk lacks your locale xx_XX.UTF-8, so `ls`[^\n]*\n$/,
+      )
+      expect(await type(`${run} python3 -c 'print("sort", 2*3)'`)).toMatchObject({ out: 'sort 6', err: '' })
+    })
   })
 
   it('a data set is also at its own path, if the project names that', async () => {

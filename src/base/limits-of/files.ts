@@ -40,6 +40,8 @@ export const FILES_LIMITS = {
   searchedResultBytesMax: 32 * MiB,
   /** Paths that are tried in order to find the scripts of a command, before it gets a mount that only its earlier results suggest. */
   followedNamesMax: 20_000,
+  /** A worker lists its locales, or compiles one, in this time. A command otherwise gets C.UTF-8. */
+  localeProgramMsMax: 60_000,
   /** The scripts and configs of a command in which a worker looks for its outputs, together. Other texts that it names have as much again. */
   followedBytesMax: 4 * MiB,
   /** Folders outside its copy that a command mentions, and in which the worker looks for its output afterwards. In further ones it finds only new files. */

@@ -1,10 +1,12 @@
 /** The shell of a user in a new project folder. `populi` talks to the node, and `R` stands for `populi run --on attic --files --`. */
+
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { expect } from 'vitest'
+import { KEEP_FUNCTIONS } from '../../../bootstrap/release/launcher.ts'
 import { CLI, DemoNode } from '../../../bootstrap/testbeds/demo-node.ts'
 
 const TODAY = CLI
@@ -31,7 +33,7 @@ export class UserShell {
     this.folder = join(own, 'project')
     for (const folder of [bin, this.folder]) mkdirSync(folder)
     const populi = `exec '${process.execPath}' '${TODAY}' --data-dir '${node.dataDir}'`
-    writeFileSync(join(bin, 'populi'), `#!/bin/sh\n${populi} "$@"\n`, { mode: 0o755 })
+    writeFileSync(join(bin, 'populi'), `#!/bin/sh\n${KEEP_FUNCTIONS}\n${populi} "$@"\n`, { mode: 0o755 })
     writeFileSync(join(bin, 'R'), `#!/bin/sh\n${populi} run --on attic --files -- "$@"\n`, { mode: 0o755 })
     const all = { NODE_COMPILE_CACHE: join(root, 'compile-cache'), ...process.env, ...GIT_USER, ...env }
     this.env = { ...all, PATH: `${bin}:${env['PATH'] ?? process.env['PATH']}` }

@@ -198,6 +198,14 @@ test.each([
   expect([argv, scriptPath]).toEqual([expected, undefined])
 })
 
+test('a variable whose name a shell drops reaches a command after the builds of its environment', () => {
+  const activation = { searchPath: '/usr/bin:/bin', first: [], last: [], variables: {}, entries: [] }
+  const { argv, env } = activate({ argv: ['printenv', 'my.opt'], env: { 'my.opt': '1' } }, activation, {
+    installs: ['uv'],
+  })
+  expect(spawnSync(argv[0] ?? '', argv.slice(1), { env, encoding: 'utf8' }).stdout).toBe('1\n')
+})
+
 test('the variables of a conda environment are named unless they are passed, and their values stay here', async () => {
   write({ 'base/conda-meta/state': '{"env_vars": {"TOKEN": "secret", "MODE": "fast"}}' })
   const found = await find('../base/bin/python', {}, { env: { MODE: 'fast' } })

@@ -1,7 +1,7 @@
 /** How a command is changed so that it runs in its environment. */
 
 import { z } from 'zod'
-import { quoteForShell } from '../../../base/index.ts'
+import { carryVariables, quoteForShell } from '../../../base/index.ts'
 import { dropLauncher } from './launchers.ts'
 
 /** The guardian keeps this across a restart of the node, so later versions must read it. */
@@ -97,11 +97,13 @@ export function activate(
       const plain = moved.replace(/^\.\//, '')
       return at === 0 && plain.startsWith(`${path}/bin/`) ? prefix + plain.slice(path.length) : moved
     }, word)
+  const carried = carryVariables(installs || sync ? env : {}, 'POPULI_CARRIED_')
   return {
     argv: [
       ...(hasScripts ? ['bash', '-c', RUN_SCRIPTS, 'bash'] : []),
       ...(installs ? ['sh', '-c', INSTALL_SOURCES, ...installs, '--'] : []),
       ...(sync ? ['sh', '-c', buildUvSync(sync.options), 'sh', ...sync.folders, '--'] : []),
+      ...(carried.script ? ['sh', '-c', `${carried.script}exec "$@"`, 'sh'] : []),
       ...(prefix === undefined ? argv : dropLauncher(argv, launcher, script).map(move)),
     ],
     env: {
@@ -110,6 +112,7 @@ export function activate(
       ...(installs && { POPULI_ENVIRONMENT_LAYER: layer }),
       PATH: [...first, searchPath, ...last].join(':'),
       ...env,
+      ...carried.aliases,
     },
   }
 }

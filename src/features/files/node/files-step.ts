@@ -3,7 +3,7 @@
  * provably terminated, the files that it created or changed are stored for the submitter.
  */
 
-import { keepsCopy, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
+import { formatNoticeLines, keepsCopy, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
 import type { ExecutionEnd } from '../../../exec/index.ts'
 import {
   type AttemptStep,
@@ -23,6 +23,7 @@ import {
 } from '../../../task/index.ts'
 import { listLivePaths } from './live/messages.ts'
 import type { LiveSender } from './live/sender.ts'
+import type { Locales } from './locales.ts'
 import type { SamePath } from './same-path/same-path.ts'
 import type { CommandEnd, WorkerFiles } from './worker-files.ts'
 
@@ -68,6 +69,7 @@ export interface FilesStepParts {
   >
   /** Absent in a simulation, like `sendLiveFiles`. */
   readonly samePath?: SamePath
+  readonly locales?: Locales
   readonly sendLiveFiles?: (record: WorkerTask) => LiveSender
   readonly logger: Logger
 }
@@ -126,9 +128,12 @@ class FilesStep implements AttemptStep {
     const notices = await this.fillCopy().catch(throwAsStepFailure)
     this.sendLiveFiles()
     const copy = this.parts.files.findCopy(this.init.record)
+    const locale = copy && (await this.parts.locales?.provide(this.init, copy.folder))
     return {
       ...enterCopy(this.parts, this.init),
-      notices: notices.map((notice) => `populi: ${notice}\n`).join(''),
+      defaultEnv: locale?.env,
+      notices:
+        notices.map((notice) => `populi: ${notice}\n`).join('') + formatNoticeLines(locale?.notices ?? []),
       copy: copy && this.describeCopy(copy.folder),
       saved: {
         copy: copy && { folder: copy.folder, git: copy.git, beganUnixMs: copy.beganUnixMs },

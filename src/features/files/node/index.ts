@@ -55,6 +55,7 @@ import { KeptFilesManager } from './kept-files-manager.ts'
 import { LastCheckpoints } from './last-checkpoints.ts'
 import { receiveLiveFiles } from './live/receiver.ts'
 import { LiveSender } from './live/sender.ts'
+import { Locales } from './locales.ts'
 import { DELETE_SERVER_DATA, FILES_STREAM, type PathRequest } from './messages.ts'
 import { handleSnapshotRequest } from './pool-snapshots.ts'
 import { mayDeliverResults, mayWriteResults, ResultTransfers } from './result-transfers.ts'
@@ -153,6 +154,7 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
   const stepParts: FilesStepParts = {
     files: workerFiles,
     samePath,
+    locales: new Locales(host),
     sendLiveFiles: (record) => new LiveSender(context, record),
     logger,
   }

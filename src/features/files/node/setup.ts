@@ -16,7 +16,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
-import { LAYER_MARKER, quoteForShell, tryOrUndefined } from '../../../base/index.ts'
+import { carryVariables, LAYER_MARKER, tryOrUndefined } from '../../../base/index.ts'
 import { CONTAINER_CHANGES_SCRIPT } from '../../../os/index.ts'
 import type { Command, UploadedFolder } from '../../../task/index.ts'
 import { SETUP_RUNNING_MARKER, STATE_FOLDER_NAME, setupFileOf } from '../core/index.ts'
@@ -67,15 +67,6 @@ sleep 0.02 2>/dev/null
 unset POPULI_SETUP POPULI_SETUP_MADE POPULI_SETUP_AUTOMATIC POPULI_SETUP_NO_GPUS POPULI_SETUP_REPEAT POPULI_SETUP_FOLDER POPULI_SETUP_STATE POPULI_SETUP_FILE
 `
 
-/** A shell drops variables with names such as `my.opt`. Their values pass it under other names, and `env` sets them for the command. */
-function carryVariables(env: Command['env']): { aliases: Command['env']; script: string } {
-  const dropped = Object.entries(env).filter(([name]) => !/^[A-Za-z_]\w*$/.test(name))
-  const aliases = Object.fromEntries(dropped.map(([, value], at) => [`POPULI_SETUP_${at}`, value]))
-  const words = dropped.map(([name], at) => `${quoteForShell([name])}="$POPULI_SETUP_${at}"`)
-  const script = `set -- env -- ${words.join(' ')} "$@"; unset ${Object.keys(aliases).join(' ')}\n`
-  return { aliases, script: dropped.length === 0 ? '' : script }
-}
-
 /** Gives each copy its own named conda environments, unless the task knows one by its path. */
 function withOwnCondaEnvironments(command: Command, folder: string, setup: string): Command {
   const text = [setup, ...command.argv, ...Object.values(command.env)].join(' ')
@@ -117,7 +108,7 @@ export function wrapWithSetup(
   // A setup that has changed its container records this state instead, and therefore never counts as done.
   const repeatState = createHash('sha256').update(state).digest('hex')
   const isUpdate = isState(last) && ![state, repeatState, FAILED_STATE].includes(last)
-  const { aliases, script } = carryVariables(command.env)
+  const { aliases, script } = carryVariables(command.env, 'POPULI_SETUP_')
   const env = {
     ...command.env,
     ...aliases,

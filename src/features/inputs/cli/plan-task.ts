@@ -34,6 +34,7 @@ import {
   listVariableTerms,
   planInputs,
   type ShellVariable,
+  spellVariable,
 } from '../core/plan.ts'
 import { findPlanHint, isAccountedFor, listPlanNotices, renderPlan } from '../core/render.ts'
 import { classifyVariable } from '../core/variables.ts'
@@ -216,8 +217,14 @@ class Planner {
       argv: request.argv,
       command: [...request.argv, ...Object.values(request.env), ...listArrayWords(flags)],
       variables: variables
-        .filter(({ kind }) => kind === 'ordinary')
-        .map(({ name, value }) => ({ name, value, isUsed: isReadByLibraries(name) })),
+        .filter(
+          ({ name, kind }) => kind === 'ordinary' || (kind === 'ambiguous' && spellVariable(name) !== name),
+        )
+        .map(({ name, value, kind }) => ({
+          name: spellVariable(name),
+          value,
+          isUsed: kind === 'ordinary' && isReadByLibraries(name),
+        })),
       terms: [
         ...new Set([
           ...variables.flatMap(({ name }) => listVariableTerms(name)),

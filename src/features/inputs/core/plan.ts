@@ -2,7 +2,7 @@
 
 import { findPathWords, isAtOrBelow, LIMITS, PROJECT_TOOLS, resolvePathWord } from '../../../base/index.ts'
 import type { FoundPath, Survey } from '../../files/spec.ts'
-import type { VariableKind } from './variables.ts'
+import { findFunctionName, type VariableKind } from './variables.ts'
 
 /** `project` is the answer "yes" to the question of the machine. `all` also takes the usual answer to that of the project. */
 export const INPUT_LEVELS = ['git', 'project', 'all'] as const
@@ -91,7 +91,7 @@ export function planInputs(facts: InputFacts): InputRow[] {
     ),
     ...used.map(decide),
     ...variables
-      .filter(({ name, kind }) => kind !== 'ambiguous' || findTerm(survey, name) !== undefined)
+      .filter(({ name, kind }) => kind !== 'ambiguous' || findTerm(survey, spellVariable(name)) !== undefined)
       .map((one) => decide(judgeVariable(one, paths, facts))),
   ]
 }
@@ -178,13 +178,16 @@ const mayBeDataset = ({ path, type, hasExcluded }: FoundPath, { claimed }: Input
 const findTerm = ({ terms }: InputFacts['survey'], term: string): string | undefined =>
   Object.hasOwn(terms, term) ? terms[term] : undefined
 
+/** The word by which a script uses it. */
+export const spellVariable = (name: string): string => findFunctionName(name) ?? name
+
 /** A package reads the variables that begin with its name, such as `WANDB_MODE`, although the project never spells them. */
 export function listVariableTerms(name: string): string[] {
   const [first = '', second] = name.toLowerCase().split('_')
   if (first === 'hf' || name.startsWith('HUGGING'))
     return [name, 'transformers', 'huggingface_hub', 'diffusers', 'timm']
   if (first === 'aws') return [name, 'boto3', 's3fs', 's3']
-  return second !== undefined && TRACKERS.has(first) ? [name, first] : [name]
+  return second !== undefined && TRACKERS.has(first) ? [name, first] : [spellVariable(name)]
 }
 
 const TRACKERS = new Set(
@@ -210,8 +213,9 @@ function judgeVariable(
     ...{ question: undefined, cause, offer: 'stays', isPreselected: false },
   })
   if (kind === 'localhost') return stays('it has an address of this machine')
+  if (kind === 'token' && findFunctionName(name)) return stays('it seems to contain a token')
   if (kind === 'token') return namedBy ? { ...common, ...ASKED_SECRET } : stays('it looks like a token')
-  const isUsed = findTerm(survey, name) !== undefined || isReadByLibraries(name)
+  const isUsed = findTerm(survey, spellVariable(name)) !== undefined || isReadByLibraries(name)
   // The survey has followed the paths of a used variable. One without a row is not here, so it is meant for the worker.
   const travels = (path: string): boolean => {
     const rows = paths.filter((row) => isAtOrBelow(path, row.name))
@@ -222,7 +226,8 @@ function judgeVariable(
   const keeps = (text: string): boolean =>
     findPathWords(text).every(({ word }) => travels(resolvePathWord(word, { cwd, home })))
   const kept = name.endsWith('PATH') ? value.split(':').filter(keeps).join(':') : keeps(value) ? value : ''
-  if (kept === '' && value !== '') return { ...stays('it has a path that stays here'), namedBy: undefined }
+  if (kept === '' && value !== '')
+    return { ...stays('it has a path that stays here'), namedBy: findFunctionName(name) && namedBy }
   const isPythons = name === 'PYTHONPATH' ? 'Python' : undefined
   return {
     ...common,

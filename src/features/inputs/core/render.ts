@@ -10,6 +10,7 @@ import {
   quoteForShell,
 } from '../../../base/index.ts'
 import type { InputFacts, InputRow } from './plan.ts'
+import { findFunctionName } from './variables.ts'
 
 type Place = Pick<InputFacts, 'folder' | 'cwd' | 'home'>
 
@@ -24,7 +25,8 @@ export function formatPath(path: string, { folder, cwd, home }: Place): string {
 
 function formatName({ kind, name }: InputRow, place: Place): string {
   if (kind === 'login') return `the ${name}`
-  return kind === 'variable' ? `$${name}` : formatPath(name, place)
+  if (kind !== 'variable') return formatPath(name, place)
+  return findFunctionName(name) ? `the function ${findFunctionName(name)}` : `$${name}`
 }
 
 function formatRowSize({ found }: InputRow): string {
@@ -188,7 +190,8 @@ export function findPlanHint(rows: readonly InputRow[], place: Place, errors: st
   const [, module] = /No module named '([\w.]+)'|cannot import name/.exec(errors) ?? []
   const isNamed = ({ kind, name }: InputRow): boolean => {
     if (kind === 'repository') return words.some((word) => word.startsWith('../') || word === name)
-    if (kind === 'variable') return words.includes(name) || (name === 'PYTHONPATH' && module !== undefined)
+    if (kind === 'variable')
+      return words.includes(findFunctionName(name) ?? name) || (name === 'PYTHONPATH' && module !== undefined)
     if (kind === 'login') return /\b401\b|api.key|gated repo/i.test(errors)
     const last = name.slice(name.lastIndexOf('/') + 1)
     const spellings =
@@ -203,7 +206,7 @@ export function findPlanHint(rows: readonly InputRow[], place: Place, errors: st
   if (row === undefined) return undefined
   const name = formatName(row, place)
   if (row.question === undefined)
-    return `${name} stays here, because ${row.cause}${row.kind === 'variable' ? `; \`--env ${row.name}\` passes it` : ''}`
+    return `${name} stays here, because ${row.cause}${row.kind === 'variable' && !findFunctionName(row.name) ? `; \`--env ${row.name}\` passes it` : ''}`
   const own =
     row.offer === 'secret' && row.kind === 'variable'
       ? `--env ${row.name}`

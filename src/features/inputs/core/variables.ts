@@ -68,8 +68,16 @@ const findPatterns = (name: string): typeof PATTERNS =>
       : name.startsWith(start) && name.endsWith(end) && name.length >= start.length + end.length,
   )
 
-/** A shell cannot have set any other name. Bash exports functions as `BASH_FUNC_name%%`. */
+/** A shell cannot have set any other name, except that of a function. */
 const IDENTIFIER = /^[A-Za-z_]\w*$/
+
+/** The functions that Environment Modules, Fedora and version managers export at a login. */
+const FUNCTION_OF_THE_MACHINE =
+  /^(_.*|module|ml|switchml|scl|which|gawk\w+|spack|conda|(micro)?mamba|nvm\w*|rvm\w*|asdf|mise)$/
+
+/** The name of the function that bash exports as this variable. */
+export const findFunctionName = (variable: string): string | undefined =>
+  /^BASH_FUNC_([\w.-]+)%%$/.exec(variable)?.[1]
 
 const LOCAL_ADDRESS =
   /(^|[\s,;="'@]|\/\/)(([\w-]+\.)*localhost|127(\.\d{1,3}){3}|\[::1\]|::1|0\.0\.0\.0(?=:\d))($|[\s,;:/"'?])|\bunix:\/|\.sock(et)?$/i
@@ -86,6 +94,15 @@ function isSetting(name: string, value: string): boolean {
 }
 
 export function classifyVariable(name: string, value: string): VariableKind {
+  const called = findFunctionName(name)
+  if (called !== undefined)
+    return FUNCTION_OF_THE_MACHINE.test(called)
+      ? 'machine'
+      : LOCAL_ADDRESS.test(value)
+        ? 'localhost'
+        : looksLikeCredential('', value)
+          ? 'token'
+          : 'ambiguous'
   if (/^(C|CPP|CXX|F)FLAGS$/.test(name) && !value.includes('/')) return 'ambiguous'
   const patterns = isSetting(name, value) ? [] : findPatterns(name)
   const mayBeOwn = patterns.every(({ isAmbiguous }) => isAmbiguous && !value.includes('/'))

@@ -111,7 +111,7 @@ export class FolderSurvey {
   }
 
   run(): Omit<Survey, 'untrusted'> {
-    const { folder, inside, terms, variables } = this.request
+    const { folder, inside, terms } = this.request
     const { files, ignored, links, excludes } = this.list()
     if (inside !== '' && ignored.some((path) => isAtOrBelow(inside, path)))
       return { paths: [], terms: {}, ownPaths: [], isStartIgnored: true }
@@ -122,9 +122,7 @@ export class FolderSurvey {
     const isFolderOfTask = (path: string): boolean => isAtOrBelow(inside, path)
     for (const [path, crowd] of groupCrowds([...ignored, ...links], (one) => !isFolderOfTask(one)))
       this.addInside(path, crowd, crowd.some(excludes))
-    for (const { name, value, isUsed } of variables)
-      if (isUsed || this.findSource((one) => one.words.has(name)))
-        this.sources.set(`$${name}`, { ...readMentions('', value), name: `$${name}`, isNear: true })
+    this.readVariables()
     // A file outside, such as the description of a data set, may name further paths. The iterator visits what is added meanwhile.
     for (const source of this.sources.values()) this.followPaths(source)
     const mentioned = terms.flatMap((term) => {
@@ -195,6 +193,17 @@ export class FolderSurvey {
         this.readFile(join(folder, path), this.sources.get('')?.words.has(basename(path)) === true)
       left -= this.sources.size - followed
     }
+  }
+
+  /** An exported function may name further ones. */
+  private readVariables(): void {
+    const used = this.request.variables.filter(
+      ({ name, isUsed }) =>
+        !this.sources.has(`$${name}`) && (isUsed || this.findSource((one) => one.words.has(name))),
+    )
+    for (const { name, value } of used)
+      this.sources.set(`$${name}`, { ...readMentions('', value), name: `$${name}`, isNear: true })
+    if (used.length > 0) this.readVariables()
   }
 
   private readFile(place: string, isNear: boolean): void {

@@ -1,0 +1,123 @@
+/** Gives a command the locale of its user, which decides the order of `sort` and `*`, and the formats of numbers and dates (ADR 0144). */
+
+import { execFile } from 'node:child_process'
+import { existsSync, statSync } from 'node:fs'
+import { mkdir, rename, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import {
+  LIMITS,
+  LOCALE_NAMES,
+  LOCALE_VARIABLE,
+  type Notice,
+  notice,
+  PROJECT_TOOLS,
+  parseLocale,
+  tryOrUndefined,
+} from '../../../base/index.ts'
+import type { Host, StepInit } from '../../../node/index.ts'
+import { KeyedSerialQueue, syncTree } from '../../../os/index.ts'
+import type { Command } from '../../../task/index.ts'
+import { readScripts } from './same-path/scripts.ts'
+
+const COMPILER = '/usr/bin/localedef'
+const SOURCES = '/usr/share/i18n/locales'
+const FALLBACK = 'C.UTF-8'
+
+/** `locale -a` lists `en_US.UTF-8` as `en_US.utf8`. */
+const normalize = (locale: string): string =>
+  locale.replace(/\.[^@]*/, (codeset) => codeset.toLowerCase().replaceAll('-', ''))
+
+const run = (program: string, words: readonly string[]): Promise<{ stdout: string }> =>
+  promisify(execFile)(program, words, { timeout: LIMITS.localeProgramMsMax, killSignal: 'SIGKILL' })
+
+export class Locales {
+  private readonly host: Host
+  /** For the locales that the node has compiled. */
+  private readonly folder: string
+  private readonly turns = new KeyedSerialQueue()
+  private installed: ReadonlySet<string> = new Set(['C', 'POSIX'])
+
+  constructor(host: Host) {
+    this.host = host
+    this.folder = join(host.dataDir, 'locales')
+  }
+
+  /** Never rejects. @returns the variables that the command's own override. */
+  async provide(
+    { record, command }: StepInit,
+    copy: string,
+  ): Promise<{ env: Record<string, string>; notices: readonly Notice[] } | undefined> {
+    const { folder, host } = this
+    const wanted = parseLocale(command?.env[LOCALE_VARIABLE] ?? '')
+    const values = [...new Set(Object.values(wanted))]
+    const hasOwn =
+      host.node.isGuest(record.submitter) ||
+      record.resources?.image !== undefined ||
+      LOCALE_NAMES.some((name) => name in host.config.commandsEnv)
+    if (command === undefined || values.length === 0 || hasOwn) return undefined
+    const { compiled, lacking } = await this.turns.run('', () => this.find(values))
+    const env: Record<string, string> = compiled.length > 0 ? { LOCPATH: folder } : {}
+    for (const name of LOCALE_NAMES) {
+      const value = wanted[name] ?? ''
+      // An empty variable counts as unset, and hides that of the node.
+      if (value || process.env[name]) env[name] = lacking.includes(value) ? FALLBACK : value
+    }
+    const used = ['LC_COLLATE', 'LC_NUMERIC', 'LC_TIME'].map(
+      (name) => wanted['LC_ALL'] ?? wanted[name] ?? wanted['LANG'],
+    )
+    const locale = lacking.find((one) => used.includes(one) && one !== FALLBACK)
+    const word = locale && (await findLocaleUse(command, copy))
+    return { env, notices: notice('inputs.no_locale', { node: host.identity.nodeId, locale, word }) }
+  }
+
+  private async find(values: readonly string[]): Promise<Record<'compiled' | 'lacking', string[]>> {
+    const isInstalled = (locale: string): boolean => this.installed.has(normalize(locale))
+    if (!values.every((one) => isInstalled(one) || this.isCompiled(one))) {
+      const { stdout } = await run('locale', ['-a']).catch(() => ({ stdout: '' }))
+      this.installed = new Set(['C', 'POSIX', ...stdout.split('\n').map(normalize)])
+    }
+    const compiled: string[] = []
+    for (const locale of values)
+      if (!isInstalled(locale) && (await this.compile(locale))) compiled.push(locale)
+    // With `LOCPATH`, glibc does not read the archive of the installed locales.
+    for (const locale of compiled.length > 0 ? values.filter(isInstalled) : []) await this.compile(locale)
+    return { compiled, lacking: values.filter((one) => !isInstalled(one) && !compiled.includes(one)) }
+  }
+
+  /** A new C library may have another format. */
+  private isCompiled(locale: string): boolean {
+    const [ownMs = 0, compilerMs = 0] = [join(this.folder, locale), COMPILER].map((path) =>
+      tryOrUndefined(() => statSync(path).ctimeMs),
+    )
+    return ownMs > compilerMs
+  }
+
+  private async compile(locale: string): Promise<boolean> {
+    if (this.isCompiled(locale)) return true
+    const [, language, modifier = ''] = /^([a-z]+_[A-Z]+)\.utf8(@\w+)?$/.exec(normalize(locale)) ?? []
+    const source = join(SOURCES, language + modifier)
+    if (language === undefined || !existsSync(source)) return false
+    const [draft, place] = [join(this.folder, '.draft'), join(this.folder, locale)]
+    try {
+      await mkdir(draft, { recursive: true })
+      await run(COMPILER, ['--no-archive', '-i', source, '-f', 'UTF-8', draft])
+      await syncTree(draft)
+      await rm(place, { recursive: true, force: true })
+      await rename(draft, place)
+      return true
+    } catch {
+      return false
+    }
+  }
+}
+
+/** Python ignores the locale, unless its program asks for it. */
+async function findLocaleUse(command: Command, copy: string): Promise<string | undefined> {
+  const { usesLocale, shellScripts } = PROJECT_TOOLS
+  const texts = (await readScripts(command, copy)).map(({ name, text }) =>
+    shellScripts.test(name) ? text : (/\bsetlocale\b/.exec(text)?.[0] ?? ''),
+  )
+  const typed = /(^|\/)(ba|z)?sh$/.test(command.argv[0]) ? command.argv : command.argv.slice(0, 1)
+  return usesLocale.exec([...typed, ...texts].join('\n'))?.[0]
+}
