@@ -29,7 +29,7 @@ export interface Findings {
 
 const mark = (because: string, paths: readonly string[]): PathLeftOnWorker[] =>
   paths
-    .slice(0, because === 'elsewhere' ? LIMITS.inputCrowdMax : NAMED_MAX)
+    .slice(0, because === 'elsewhere' ? LIMITS.placedNamesMax / 2 : NAMED_MAX)
     .map((path) => ({ path, because }))
 
 export class Inspection {
