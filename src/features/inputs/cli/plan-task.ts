@@ -217,14 +217,8 @@ class Planner {
       argv: request.argv,
       command: [...request.argv, ...Object.values(request.env), ...listArrayWords(flags)],
       variables: variables
-        .filter(
-          ({ name, kind }) => kind === 'ordinary' || (kind === 'ambiguous' && spellVariable(name) !== name),
-        )
-        .map(({ name, value, kind }) => ({
-          name: spellVariable(name),
-          value,
-          isUsed: kind === 'ordinary' && isReadByLibraries(name),
-        })),
+        .filter(({ kind }) => kind === 'ordinary')
+        .map(({ name, value }) => ({ name: spellVariable(name), value, isUsed: isReadByLibraries(name) })),
       terms: [
         ...new Set([
           ...variables.flatMap(({ name }) => listVariableTerms(name)),

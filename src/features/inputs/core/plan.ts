@@ -91,7 +91,7 @@ export function planInputs(facts: InputFacts): InputRow[] {
     ),
     ...used.map(decide),
     ...variables
-      .filter(({ name, kind }) => kind !== 'ambiguous' || findTerm(survey, spellVariable(name)) !== undefined)
+      .filter(({ name, kind }) => kind !== 'ambiguous' || findTerm(survey, name) !== undefined)
       .map((one) => decide(judgeVariable(one, paths, facts))),
   ]
 }
@@ -179,7 +179,7 @@ const findTerm = ({ terms }: InputFacts['survey'], term: string): string | undef
   Object.hasOwn(terms, term) ? terms[term] : undefined
 
 /** The word by which a script uses it. */
-export const spellVariable = (name: string): string => findFunctionName(name) ?? name
+export const spellVariable = (name: string): string => findFunctionName(name)?.replace(/^.*:/, '') ?? name
 
 /** A package reads the variables that begin with its name, such as `WANDB_MODE`, although the project never spells them. */
 export function listVariableTerms(name: string): string[] {
@@ -196,7 +196,7 @@ const TRACKERS = new Set(
 
 /** Libraries find their data through such variables, as nnU-Net does through `nnUNet_raw`. */
 export const isReadByLibraries = (name: string): boolean =>
-  name === 'PYTHONPATH' ||
+  /^(PYTHONPATH|BASH_ENV)$/.test(name) ||
   /DATA|_RAW|PREPROCESSED|RESULT|CHECKPOINT|CKPT|WEIGHTS|OUTPUT|_CONFIG_FILE/i.test(name)
 
 function judgeVariable(
@@ -215,7 +215,7 @@ function judgeVariable(
   if (kind === 'localhost') return stays('it has an address of this machine')
   if (kind === 'token' && findFunctionName(name)) return stays('it seems to contain a token')
   if (kind === 'token') return namedBy ? { ...common, ...ASKED_SECRET } : stays('it looks like a token')
-  const isUsed = findTerm(survey, spellVariable(name)) !== undefined || isReadByLibraries(name)
+  const isUsed = findTerm(survey, name) !== undefined || isReadByLibraries(name)
   // The survey has followed the paths of a used variable. One without a row is not here, so it is meant for the worker.
   const travels = (path: string): boolean => {
     const rows = paths.filter((row) => isAtOrBelow(path, row.name))
@@ -224,10 +224,11 @@ function judgeVariable(
     )
   }
   const keeps = (text: string): boolean =>
+    // The paths in a function have rows of their own.
+    findFunctionName(name) !== undefined ||
     findPathWords(text).every(({ word }) => travels(resolvePathWord(word, { cwd, home })))
   const kept = name.endsWith('PATH') ? value.split(':').filter(keeps).join(':') : keeps(value) ? value : ''
-  if (kept === '' && value !== '')
-    return { ...stays('it has a path that stays here'), namedBy: findFunctionName(name) && namedBy }
+  if (kept === '' && value !== '') return { ...stays('it has a path that stays here'), namedBy: undefined }
   const isPythons = name === 'PYTHONPATH' ? 'Python' : undefined
   return {
     ...common,

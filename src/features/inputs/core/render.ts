@@ -131,7 +131,10 @@ export function renderPlan(rows: readonly InputRow[], place: Place): [title: str
     const { plain = [], others = [] } = Object.groupBy(rows.filter(has), ({ kind, namedBy }) =>
       kind === 'variable' && namedBy === undefined ? 'plain' : 'others',
     )
-    return [...others.map(describe), ...(plain[0] ? [plain.map(({ name }) => `$${name}`).join(', ')] : [])]
+    return [
+      ...others.map(describe),
+      ...(plain[0] ? [plain.map((row) => formatName(row, place)).join(', ')] : []),
+    ]
   }
   return [
     ['Beyond what git would commit', list(({ way }) => way !== 'stays')],

@@ -9,7 +9,7 @@ export type VariableKind = 'ordinary' | 'machine' | 'ambiguous' | 'localhost' | 
 const OF_THE_MACHINE = {
   account:
     'HOME USER USERNAME LOGNAME UID EUID GID HOST HOSTNAME MAIL MAILCHECK SUDO_* TMPDIR TMP TEMP TEMPDIR TZDIR',
-  shell: `_* PATH PWD OLDPWD SHELL SHELL_* SHELLOPTS SHLVL BASH_** BASHOPTS ENV IFS CDPATH FPATH MANPATH INFOPATH INPUTRC PS0 PS1 PS2 PS3 PS4
+  shell: `_* PATH PWD OLDPWD SHELL SHELL_* SHLVL BASH_** ENV IFS CDPATH FPATH MANPATH INFOPATH INPUTRC PS0 PS1 PS2 PS3 PS4
     PROMPT_COMMAND PROMPT_DIRTRIM PROMPT_EOL_MARK RPROMPT HISTCONTROL HISTFILE HISTFILESIZE HISTIGNORE HISTSIZE HISTTIMEFORMAT SAVEHIST TMOUT
     ZSH_** ZDOTDIR ZPLUG_* ZINIT_* OSH FISH_* fish_* NU_* STARSHIP_* POSH_* P9K_* POWERLEVEL* POWERLINE_* ATUIN_* FZF_* DIRENV_* AUTOJUMP_*
     OSTYPE HOSTTYPE MACHTYPE MOTD_SHOWN which_declare S_COLORS`,
@@ -73,11 +73,12 @@ const IDENTIFIER = /^[A-Za-z_]\w*$/
 
 /** The functions that Environment Modules, Fedora and version managers export at a login. */
 const FUNCTION_OF_THE_MACHINE =
-  /^(_.*|module|ml|switchml|scl|which|gawk\w+|spack|conda|(micro)?mamba|nvm\w*|rvm\w*|asdf|mise)$/
+  /^(_module\w*|_spack\w*|_+(conda|mamba|rvm)\w*|module|switchml|scl|which|gawk\w+|spack|conda|(micro)?mamba|nvm\w*|rvm\w*|asdf|mise)$/
+const CALLS_MODULES = /\bLMOD_|\bmodule ml\b/
 
 /** The name of the function that bash exports as this variable. */
 export const findFunctionName = (variable: string): string | undefined =>
-  /^BASH_FUNC_([\w.-]+)%%$/.exec(variable)?.[1]
+  /^BASH_FUNC_([^=]+)%%$/.exec(variable)?.[1]
 
 const LOCAL_ADDRESS =
   /(^|[\s,;="'@]|\/\/)(([\w-]+\.)*localhost|127(\.\d{1,3}){3}|\[::1\]|::1|0\.0\.0\.0(?=:\d))($|[\s,;:/"'?])|\bunix:\/|\.sock(et)?$/i
@@ -86,6 +87,7 @@ const LOCAL_ADDRESS =
 function isSetting(name: string, value: string): boolean {
   if (name === 'ENV') return !value.includes('/')
   if (name === 'LANGUAGE') return !/^([a-z]{2,3}_[A-Z]{2}|C\b|$)/.test(value)
+  if (name === 'BASH_ENV') return true
   // The script of a job array is tried with an index set by hand.
   if (/^(SLURM|PBS)_ARRAY/.test(name)) return true
   // The locale C and a single thread are chosen for repeatable results.
@@ -93,16 +95,18 @@ function isSetting(name: string, value: string): boolean {
   return name.endsWith('_THREADS') && value === '1'
 }
 
+function classifyFunction(name: string, body: string): VariableKind {
+  if (FUNCTION_OF_THE_MACHINE.test(name) || CALLS_MODULES.test(body)) return 'machine'
+  if (LOCAL_ADDRESS.test(body)) return 'localhost'
+  // `token=$1` has no token.
+  return looksLikeCredential('', body.replace(/[=: ]+["']?\$/g, '$')) ? 'token' : 'ordinary'
+}
+
 export function classifyVariable(name: string, value: string): VariableKind {
   const called = findFunctionName(name)
-  if (called !== undefined)
-    return FUNCTION_OF_THE_MACHINE.test(called)
-      ? 'machine'
-      : LOCAL_ADDRESS.test(value)
-        ? 'localhost'
-        : looksLikeCredential('', value)
-          ? 'token'
-          : 'ambiguous'
+  if (called !== undefined) return classifyFunction(called, value)
+  // Bash exports its options only on request, and `pipefail` decides about exit codes.
+  if (name === 'SHELLOPTS' || name === 'BASHOPTS') return 'ordinary'
   if (/^(C|CPP|CXX|F)FLAGS$/.test(name) && !value.includes('/')) return 'ambiguous'
   const patterns = isSetting(name, value) ? [] : findPatterns(name)
   const mayBeOwn = patterns.every(({ isAmbiguous }) => isAmbiguous && !value.includes('/'))
