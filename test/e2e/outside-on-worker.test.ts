@@ -149,6 +149,16 @@ describe.runIf(canRunLaptopAndDesk()).each(['allowed', 'forbidden'] as const)(
       expect(err).toContain(`${mesh.account.home}/left stays on desk`)
     })
 
+    it('outputs are named of which the command has only the start', async () => {
+      open()
+      const { home } = mesh.account
+      const { err } = await does(
+        `${RUN} -- sh -c 'for n in 1; do echo 1 >${home}/loop_$n.txt; done; echo 1 | split - ${home}/part_'`,
+      )
+      mesh.account.sh('rm loop_1.txt part_aa')
+      for (const name of ['loop_1.txt', 'part_aa']) expect(err).toContain(`${home}/${name} stays on desk`)
+    })
+
     it('the outputs in a list of data are named, and many in one folder by that folder', async () => {
       open()
       const { home } = mesh.account

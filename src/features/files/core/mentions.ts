@@ -33,9 +33,31 @@ const PLAIN_VALUE =
   /^([ \t]*(?:- +)?[\w.-]+[ \t]*[:=][ \t]+|[ \t]*- +)([/~$.][^"'\r\n]*[^"'\s])(?=[ \t]*\r?$)/gm
 /** `$(HOME)` of make, `${oc.env:HOME}` of OmegaConf, `{Path.home()}` in an f-string, and `/home/$USER`. */
 const HOME_EXPRESSION =
-  /("\$\{HOME\}"|\$\(HOME\)|\$?\{[^{}\n]{0,40}(home\(\)|HOME)[^{}\n]{0,4}\}|(?<![\w.})/])\/home\/\$(USER|\{USER\}|\(whoami\)))\//g
+  /("\$\{HOME\}"|\$ENV\{["']?HOME["']?\}|\$\(HOME\)|\$?\{[^{}\n]{0,40}(home\(\)|HOME)[^{}\n]{0,4}\}|(?<![\w.})/])\/home\/\$(USER|\{USER\}|\(whoami\)))\//g
+const HOME_OF_AWK = /ENVIRON\["HOME"\] *"\//g
 /** As in `$(dirname "$0")/../data`. It becomes an opening quote, because the rest may have spaces. */
 const PARENT_OF_EXPRESSION = /([)}]|\$\w+)"?\/(?=\.\.\/)/g
+
+/** These folders never travel themselves, so only the paths below them tell anything. */
+const BASE = String.raw`(~|\$HOME|\$\{HOME\}|\$\(HOME\)|/tmp|/var/tmp|/dev/shm)/?`
+const BASE_ASSIGNMENT = new RegExp(
+  String.raw`\b(\w+)[ \t]*[:?]?=[ \t]*["']?(?:\$\{\w+:[-=])?${BASE}\}?(?=["'\s;]|$)`,
+  'g',
+)
+const BASE_DEFAULT = new RegExp(String.raw`\$\{\w+:[-=]${BASE}\}(?=/)`, 'g')
+const VARIABLE_BEFORE_SLASH = /\$(?:(\w+)|\{(\w+)\}|\((\w+)\))(?=\/)/g
+
+/** Turns `$BASE/out` into `/tmp/out` after `BASE=/tmp`, in a shell, make or Perl. */
+function expandBases(text: string): string {
+  if (!text.includes('$')) return text
+  const bases = new Map(Array.from(text.matchAll(BASE_ASSIGNMENT), ([, name, base]) => [name, base]))
+  return text
+    .replace(BASE_DEFAULT, '$1')
+    .replace(
+      VARIABLE_BEFORE_SLASH,
+      (whole, bare, braced, ofMake) => bases.get(bare ?? braced ?? ofMake) ?? whole,
+    )
+}
 
 /** The paths that a program joins from several strings. */
 function listJoinedPaths(code: string): string[] {
@@ -101,7 +123,10 @@ export function readMentions(file: string, text: string): Mentions {
   // The rules for a shell also serve for most other texts.
   const name = file === '' || mayMention(file) ? file : /^#!.*\b(python|uv run)/.test(text) ? '.py' : '.sh'
   const meaningful = selectMeaningful(name, text)
-  const plain = meaningful.replace(HOME_EXPRESSION, '~/').replace(PARENT_OF_EXPRESSION, ' "')
+  const plain = expandBases(meaningful)
+    .replace(HOME_EXPRESSION, '~/')
+    .replace(HOME_OF_AWK, '"~/')
+    .replace(PARENT_OF_EXPRESSION, ' "')
   // A path that goes on with a placeholder means the folder above that.
   const found = findPathWords(plain).map(({ word, end }) =>
     /[{%]/.test(word + (plain[end] ?? '')) ? word.replace(/[^/{%]*([{%].*)?$/, '') : word,

@@ -22,6 +22,12 @@ test.each([
   ['Makefile', 'DATA = $(HOME)/data', ['~/data']],
   ['t.sh', 'ls /home/$USER/data /mnt/home/$USER/a', ['~/data', '/mnt/home/$USER/a']],
   ['train', '#!/usr/bin/env python3\nPath.home() / "data"', ['~/data']],
+  ['t.sh', 'B=/tmp; ls $B/a', ['/tmp', '/tmp/a']],
+  // biome-ignore lint/suspicious/noTemplateCurlyInString: a shell has this syntax.
+  ['t.sh', 'ls ${TMPDIR:-/tmp}/a', ['/tmp/a']],
+  ['Makefile', 'B := $(HOME)\nall: $(B)/a $(C)/b', ['~/a']],
+  ['t.pl', 'glob("$ENV{HOME}/data/*.csv")', ['~/data/*.csv']],
+  ['t.awk', 'print > ENVIRON["HOME"] "/a"', ['~/a']],
   ['job.pbs', 'ls ~/data # ~/old', ['~/data']],
 ])('%s with %j names the paths %j', (name, text, paths) => {
   expect(readMentions(name, text).paths).toEqual(paths)

@@ -1,7 +1,8 @@
 /** Finds what a command has written on this machine outside its copy, at the paths that it mentions. */
 
+import { existsSync } from 'node:fs'
 import { access, constants, lstat, opendir, stat } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import {
   findPathWords,
   isAtOrBelow,
@@ -15,6 +16,7 @@ import {
   ancestorFoldersOf,
   areOverlapping,
   findOutsideRefusal,
+  isDataList,
   isMachineSpecificName,
   isUsersOwnPlace,
 } from '../../core/index.ts'
@@ -33,6 +35,9 @@ interface WriteSearch {
   readonly logged: readonly string[]
 }
 
+/** What follows the literal start of a name, as in `/tmp/part_$i.txt`. */
+const COMPUTED_REST = /(?<=.[^/])[$*?%].*/s
+
 const isCache = (name: string): boolean => isMachineSpecificName(name) || PROJECT_TOOLS.cacheName.test(name)
 
 /** @returns the search, which never rejects. */
@@ -41,6 +46,14 @@ export function prepareWriteSearch(command: Command, search: WriteSearch): () =>
   const values = Object.entries(command.env).flatMap(([name, value]) =>
     PROJECT_TOOLS.cacheVariable.test(name) ? [] : value,
   )
+  const texts = [
+    ...command.argv,
+    ...values,
+    ...search.scripts.flatMap(({ name, text }) => (isDataList(name) ? [] : text)),
+  ]
+  const stems = texts
+    .flatMap(findPathWords)
+    .map(({ word }) => resolvePathWord(word.replace(COMPUTED_REST, ''), search))
   const mentioned = [
     ...[...command.argv, ...values].flatMap(findPathWords).map(({ word }) => word),
     ...search.scripts.flatMap(({ paths }) => paths),
@@ -56,10 +69,16 @@ export function prepareWriteSearch(command: Command, search: WriteSearch): () =>
   const chosen = mentioned.filter(
     (path) => !isOrdinary(path) && isUsersOwnPlace(path, home) && !areOverlapping(path, dataDir),
   )
-  const paths = [
-    ...new Set([...ordinary.filter((path) => !path.split('/').some(isCache)), ...chosen]),
-  ].filter((path) => !excluded.some((one) => isAtOrBelow(path, one)))
+  const isExcluded = (path: string): boolean => excluded.some((one) => isAtOrBelow(path, one))
+  const mayBeResult = (path: string): boolean => !path.split('/').some(isCache) && !isExcluded(path)
   return async () => {
+    const completed = await completeNames(stems.filter((path) => isOrdinary(path) && mayBeResult(path)))
+    const paths = [
+      ...new Set([
+        ...[...ordinary, ...completed.filter(isOrdinary)].filter(mayBeResult),
+        ...chosen.filter((path) => !isExcluded(path)),
+      ]),
+    ]
     const written = new Set<string>()
     let foldersLeft: number = LIMITS.writtenPathsMax
     // A folder comes before what is in it.
@@ -76,6 +95,16 @@ export function prepareWriteSearch(command: Command, search: WriteSearch): () =>
   }
 }
 
+/** A path that does not exist may be the start of several, as in `split - /tmp/part_`. */
+async function completeNames(stems: readonly string[]): Promise<string[]> {
+  const found: string[] = []
+  const absent = [...new Set(stems)].filter((path) => !existsSync(path))
+  for (const [folder, some] of [...Map.groupBy(absent, dirname)].slice(0, LIMITS.writtenPathsMax))
+    for (const name of await listFirstNames(folder, LIMITS.followedNamesMax).catch(() => []))
+      if (some.some((stem) => name.startsWith(basename(stem)))) found.push(join(folder, name))
+  return found
+}
+
 /** Only files count, because a cache or a lock also changes the time of a folder that was only read. */
 async function hasNewFile(root: string, sinceMs: number, excluded: readonly string[]): Promise<boolean> {
   const paths = [root]
@@ -87,7 +116,7 @@ async function hasNewFile(root: string, sinceMs: number, excluded: readonly stri
     const isNew = stats.ctimeMs >= sinceMs
     if (isNew && stats.isFile() && stats.size > 0 && stats.uid === process.getuid?.()) return true
     if (!stats.isDirectory()) continue
-    const names = await listFirstNames(path).catch(() => [])
+    const names = await listFirstNames(path, LIMITS.writtenPathProbesMax).catch(() => [])
     const inside = names.map((name) => join(path, name))
     if (isNew) paths.unshift(...inside)
     else paths.push(...inside)
@@ -96,10 +125,9 @@ async function hasNewFile(root: string, sinceMs: number, excluded: readonly stri
 }
 
 /** A folder of a million images must not be read whole. @throws if this account cannot write there. */
-async function listFirstNames(folder: string): Promise<string[]> {
+async function listFirstNames(folder: string, count: number): Promise<string[]> {
   await access(folder, constants.W_OK)
   const names: string[] = []
-  for await (const { name } of await opendir(folder))
-    if (!isCache(name) && names.push(name) >= LIMITS.writtenPathProbesMax) break
+  for await (const { name } of await opendir(folder)) if (!isCache(name) && names.push(name) >= count) break
   return names
 }
