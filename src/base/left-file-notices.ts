@@ -34,6 +34,7 @@ export function listLeftFileNotices(
         }),
       ),
     placeholder: (paths: string[]) => notice('inputs.placeholder', { node, paths }),
+    locale: (locales: string[]) => notice('inputs.no_locale', { node, locales }),
     reused: (paths: string[]) =>
       notice('inputs.worker_path', { node, paths, detail: 'from an earlier task, even if you delete yours' }),
     dataset_added: stay('added to a data set from outside of this folder'),

@@ -36,7 +36,7 @@ export const NOTICES = {
     'inputs.worker_path':
       '{node} has {paths} itself {detail}, so the command uses that, and what it writes there is not downloaded',
     'inputs.no_locale':
-      '{node} lacks your locale {locale}, so `{word}` has the order and formats of C.UTF-8; `sudo apt install locales` there adds it, and `LC_ALL=C` before the program ends this notice',
+      '{node} lacks the locale {locales}, so the command had the order and formats of C; `sudo apt install locales` there adds it, and `--env LC_ALL=C` does without yours',
     'inputs.not_mounted':
       'on {node}, the command does not find {paths} under that name, except through arguments and variables, because it cannot be mounted: {cause}',
     'files.other_folder': '{subject} names {place}; with `--same-path` {effect}',

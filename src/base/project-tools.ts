@@ -57,10 +57,8 @@ export const PROJECT_TOOLS = {
   ],
   /** The scripts and configs of a command, which may name the paths that it writes. */
   scriptsAndConfigs: /\.(py|sh|bash|[Rr]|jl|[cm]?[jt]s|ya?ml|json|toml|cfg|conf|ini|gin)$/,
-  shellScripts: /(^|\/)[^./]+$|\.((ba|z)?sh|mk|slurm|sbatch|pbs)$/,
-  /** Programs and patterns of a shell whose order or formats depend on the locale. */
-  usesLocale:
-    /(?<![\w./=-])(sort|comm|join|ls|awk|date|Rscript)(?![\w./=-])|\bsetlocale\b|(?<![\w./-])([\w.-]*\/[\w./-]*\*|[\w-]*\*\.[a-z]\w*)/,
+  /** Python ignores the locale, unless it asks for it or starts another program. */
+  pythonUsesLocale: /locale|subprocess|\bos\.(system|popen)/,
   /** What a command writes to such a folder, or to the value of such a variable, is no result. */
   cacheName: /(^|[._-])caches?($|[._-])/i,
   cacheVariable: /CACHE|^(POPULI_.*|TE?MP(DIR)?|(PYTHON|LD_LIBRARY_)?PATH|(HF|TORCH|KERAS)_HOME)$/,

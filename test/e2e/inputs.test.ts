@@ -141,20 +141,22 @@ describe.runIf(canRunLaptopAndDesk())('2 real nodes', () => {
     expect(await type(`${before} ${RUN} --inputs all -- ${command}`)).toEqual({ ...atHome, err: '' })
   })
 
-  it('an exported function that the project calls goes along, with the functions and paths in it', async () => {
+  it('exported functions and options of bash go along, with the paths in the functions that are called', async () => {
     const type = await openProject(`mkdir ~/sets; echo 1 >~/sets/a; echo 'seq 2' >t.sh`)
     const run = (rest: string) =>
       type(
-        `bash -c 'show() { cat ~/sets/a; }; seq() { show; }; unused() { :; }; export -f show seq unused; ${rest}'`,
+        `bash -c 'show() { cat ~/sets/a; }; seq() { show; }; a::b() { :; }; export -f show seq a::b; set -o pipefail; export SHELLOPTS; ${rest}'`,
       )
     expect((await run(`${RUN} -- bash t.sh`)).err).toContain('the function seq')
     for (const project of ['', 'setup = "true"']) {
       await type(`echo '${project}' >populi.project.toml`)
       expect(
-        await run(`${RUN} --inputs all -- bash -c "bash t.sh; compgen -A function | wc -l"`),
+        await run(
+          `${RUN} --inputs all -- bash -c "bash t.sh; compgen -A function | wc -l; false | true || echo failed"`,
+        ),
       ).toMatchObject({
         code: 0,
-        out: '1\n2',
+        out: '1\n3\nfailed',
       })
     }
   })
@@ -175,13 +177,28 @@ describe.runIf(canRunLaptopAndDesk())('2 real nodes', () => {
         })
     })
 
-    it('is named if the worker cannot make it, and the command depends on it', async () => {
-      const type = await openProject(SORT)
-      const run = `unset LC_ALL; LANG=xx_XX.UTF-8 ${RUN} --inputs project --`
-      expect((await type(`${run} bash t.sh`)).err).toMatch(
-        /^populi: desk lacks your locale xx_XX.UTF-8, so `ls`[^\n]*\n$/,
+    it('that a script names is there too, also for `exec`', async () => {
+      const type = await openProject(
+        `printf 'z\\nä\\nb\\n' >words; echo 'LC_ALL=sv_SE.UTF-8 sort words; sort words' >t.sh`,
       )
-      expect(await type(`${run} python3 -c 'print("sort", 2*3)'`)).toMatchObject({ out: 'sort 6', err: '' })
+      const { out } = await type(`unset LC_ALL; export LANG=de_DE.UTF-8
+        id=$(populi submit --on desk --files --inputs project -- sh -c "sh t.sh >own; touch done; $WAIT")
+        until populi exec $id -- test -e done; do :; done
+        populi exec $id -- sh t.sh | xargs; touch $GATE; populi wait $id >&2; xargs <own`)
+      expect(out).toBe('b z ä ä b z\nb z ä ä b z')
+    })
+
+    it('is named after the task if the worker cannot make it, unless that is plain Python', async () => {
+      const type = await openProject(SORT)
+      const options = '--on desk --files --inputs project --'
+      const lacking = 'unset LC_ALL; export LANG=xx_XX.UTF-8;'
+      expect((await type(`${lacking} populi wait $(populi submit ${options} bash t.sh) 2>&1`)).out).toContain(
+        'desk lacks the locale xx_XX.UTF-8',
+      )
+      expect(await type(`${lacking} populi run ${options} python3 -c 'print(6)'`)).toMatchObject({
+        out: '6',
+        err: '',
+      })
     })
   })
 
@@ -215,6 +232,18 @@ describe.runIf(canRunLaptopAndDesk())('2 real nodes', () => {
   it.each([
     ['sh t.sh', `echo 'mkdir -p .cache; [ -e .cache/a ] || cp in .cache/a; cat .cache/a' >t.sh`],
     [
+      'make -s',
+      `printf 'C := .cache\\nall: $(C)/a; cat $<\\n$(C)/a: ; mkdir -p $(C); cp in $@\\n' >Makefile`,
+    ],
+    [
+      'python3 -B stamp.py',
+      `echo 'import os; old = os.path.exists(".cache/done"); os.makedirs(".cache", exist_ok=True); old or open(".cache/done", "w"); print(1)' >stamp.py`,
+    ],
+    [
+      'python3 -B db.py',
+      `echo 'import os, sqlite3; os.makedirs(".cache", exist_ok=True); db = sqlite3.connect(".cache/db", isolation_level=None); db.execute("create table if not exists t(a)"); db.execute("insert into t values(1)"); print(1)' >db.py`,
+    ],
+    [
       'python3 -B t.py',
       `echo 'import lib' >t.py; printf 'import os, shutil\\nos.makedirs(".cache", exist_ok=True)\\nos.path.exists(".cache/a") or shutil.copy("in", ".cache/a")\\nprint(open(".cache/a").read())' >lib.py`,
     ],
@@ -226,6 +255,13 @@ describe.runIf(canRunLaptopAndDesk())('2 real nodes', () => {
       out: '1',
       err: expect.stringContaining('desk has .cache itself from an earlier task'),
     })
+  })
+
+  it('a shell script is told that it has lacked a file in the cache of home', async () => {
+    const type = await openProject(
+      `mkdir .cache; echo 7 >.cache/w; echo 'cat .cache/w 2>/dev/null || true' >t.sh`,
+    )
+    expect((await type(`${RUN} --inputs project -- sh t.sh`)).err).toContain('--with .cache/w')
   })
 
   it('the scripts of an environment are not searched for paths', async () => {

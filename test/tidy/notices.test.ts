@@ -13,7 +13,7 @@ const TESTED_BY: Partial<Record<NoticeCode, readonly [file: string, expected: st
   'files.other_folder': ['e2e/experiments', 'it is the copy'],
   'files.not_uploaded': ['cli/travelling-files', 'not uploaded: data'],
   'environment.unread_indexes': ['features/environments/home', 'environment.unread_indexes'],
-  'inputs.no_locale': ['e2e/inputs', 'lacks your locale'],
+  'inputs.no_locale': ['e2e/inputs', 'lacks the locale'],
   'inputs.missed': ['e2e/missed-paths', 'has looked for'],
   'inputs.placeholder': ['e2e/missed-paths', 'an empty place'],
   'inputs.undecided': ['e2e/inputs', 'passes that'],

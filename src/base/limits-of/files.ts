@@ -42,6 +42,8 @@ export const FILES_LIMITS = {
   followedNamesMax: 20_000,
   /** A worker lists its locales, or compiles one, in this time. A command otherwise gets C.UTF-8. */
   localeProgramMsMax: 60_000,
+  /** The locales in the scripts of a command that its worker compiles, beside the user's. */
+  namedLocalesMax: 8,
   /** The scripts and configs of a command in which a worker looks for its outputs, together. Other texts that it names have as much again. */
   followedBytesMax: 4 * MiB,
   /** Folders outside its copy that a command mentions, and in which the worker looks for its output afterwards. In further ones it finds only new files. */

@@ -3,7 +3,7 @@
  * provably terminated, the files that it created or changed are stored for the submitter.
  */
 
-import { formatNoticeLines, keepsCopy, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
+import { keepsCopy, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
 import type { ExecutionEnd } from '../../../exec/index.ts'
 import {
   type AttemptStep,
@@ -23,7 +23,7 @@ import {
 } from '../../../task/index.ts'
 import { listLivePaths } from './live/messages.ts'
 import type { LiveSender } from './live/sender.ts'
-import type { Locales } from './locales.ts'
+import type { Locales, ProvidedLocale } from './locales.ts'
 import type { SamePath } from './same-path/same-path.ts'
 import type { CommandEnd, WorkerFiles } from './worker-files.ts'
 
@@ -76,7 +76,21 @@ export interface FilesStepParts {
 
 export function listFilesSteps(parts: FilesStepParts, init: StepInit): readonly AttemptStep[] {
   if (init.command?.files !== undefined) return [new FilesStep(parts, init)]
-  return init.around ? [{ phase: 'copy', start: () => enterCopy(parts, init) }] : []
+  const { around } = init
+  if (around === undefined) return []
+  const start = async (): Promise<StepOutput> => ({
+    ...enterCopy(parts, init),
+    defaultEnv: (await provideLocale(parts, around))?.env,
+  })
+  return [{ phase: 'copy', start }]
+}
+
+async function provideLocale(
+  { files, locales }: FilesStepParts,
+  owner: WorkerTask,
+): Promise<ProvidedLocale | undefined> {
+  const copy = files.findCopy(owner)
+  return copy && (await locales?.provide(owner, copy.folder))
 }
 
 /** Runs the command in its copy, or in that of the task around it. */
@@ -108,6 +122,7 @@ class FilesStep implements AttemptStep {
   private readonly unwanted = new AbortController()
   private hasStarted = false
   private stopped: StopCause | 'stopped' | undefined
+  private locale: ProvidedLocale | undefined
   private live: LiveSender | undefined
 
   constructor(parts: FilesStepParts, init: StepInit) {
@@ -128,12 +143,11 @@ class FilesStep implements AttemptStep {
     const notices = await this.fillCopy().catch(throwAsStepFailure)
     this.sendLiveFiles()
     const copy = this.parts.files.findCopy(this.init.record)
-    const locale = copy && (await this.parts.locales?.provide(this.init, copy.folder))
+    this.locale = await provideLocale(this.parts, this.init.record)
     return {
       ...enterCopy(this.parts, this.init),
-      defaultEnv: locale?.env,
-      notices:
-        notices.map((notice) => `populi: ${notice}\n`).join('') + formatNoticeLines(locale?.notices ?? []),
+      defaultEnv: this.locale?.env,
+      notices: notices.map((notice) => `populi: ${notice}\n`).join(''),
       copy: copy && this.describeCopy(copy.folder),
       saved: {
         copy: copy && { folder: copy.folder, git: copy.git, beganUnixMs: copy.beganUnixMs },
@@ -237,10 +251,16 @@ class FilesStep implements AttemptStep {
   private async withFiles(outcome: Outcome, end: End): Promise<Partial<Outcome>> {
     try {
       const { missed = [], findLeft } = (await this.parts.samePath?.inspect(this.init)) ?? {}
+      // After a restart of the node, the step has not started.
+      const { lacking = [] } = this.locale ?? (await provideLocale(this.parts, this.init.record)) ?? {}
       const files = await this.storeFiles({ ...outcome, ...end }, this.unwanted.signal)
       if (files === undefined) return {}
       // A submitter before version 0.7 ignores these causes.
-      const stays = [...((await findLeft?.()) ?? []), ...(files.stays ?? [])].slice(0, LIMITS.placedNamesMax)
+      const stays = [
+        ...lacking.map((path) => ({ path, because: 'locale' })),
+        ...((await findLeft?.()) ?? []),
+        ...(files.stays ?? []),
+      ].slice(0, LIMITS.placedNamesMax)
       return { files: { ...files, ...(stays.length > 0 && { stays }), ...(missed.length > 0 && { missed }) } }
     } catch (thrown) {
       const error = toCodedError(thrown)

@@ -3,26 +3,27 @@
 import { execFile } from 'node:child_process'
 import { existsSync, statSync } from 'node:fs'
 import { mkdir, rename, rm } from 'node:fs/promises'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
 import {
   LIMITS,
   LOCALE_NAMES,
   LOCALE_VARIABLE,
-  type Notice,
-  notice,
   PROJECT_TOOLS,
   parseLocale,
   tryOrUndefined,
 } from '../../../base/index.ts'
-import type { Host, StepInit } from '../../../node/index.ts'
+import type { Host } from '../../../node/index.ts'
 import { KeyedSerialQueue, syncTree } from '../../../os/index.ts'
-import type { Command } from '../../../task/index.ts'
+import { commandOf, type WorkerTask } from '../../../task/index.ts'
+import { isDataList } from '../core/index.ts'
 import { readScripts } from './same-path/scripts.ts'
 
 const COMPILER = '/usr/bin/localedef'
 const SOURCES = '/usr/share/i18n/locales'
 const FALLBACK = 'C.UTF-8'
+/** As in `LC_ALL=sv_SE.UTF-8 sort`, or in a call of `setlocale`. */
+const NAMED_LOCALE = /\b[a-z]{2,3}_[A-Z]{2}\.(UTF|utf)-?8\b/g
 
 /** `locale -a` lists `en_US.UTF-8` as `en_US.utf8`. */
 const normalize = (locale: string): string =>
@@ -30,6 +31,13 @@ const normalize = (locale: string): string =>
 
 const run = (program: string, words: readonly string[]): Promise<{ stdout: string }> =>
   promisify(execFile)(program, words, { timeout: LIMITS.localeProgramMsMax, killSignal: 'SIGKILL' })
+
+export interface ProvidedLocale {
+  /** The command's own variables override these. */
+  readonly env: Readonly<Record<string, string>>
+  /** Those that could change its results, and that it does not get. */
+  readonly lacking: readonly string[]
+}
 
 export class Locales {
   private readonly host: Host
@@ -43,19 +51,20 @@ export class Locales {
     this.folder = join(host.dataDir, 'locales')
   }
 
-  /** Never rejects. @returns the variables that the command's own override. */
-  async provide(
-    { record, command }: StepInit,
-    copy: string,
-  ): Promise<{ env: Record<string, string>; notices: readonly Notice[] } | undefined> {
+  /** Never rejects. @param owner the task whose locale it is. */
+  async provide(owner: WorkerTask, copy: string): Promise<ProvidedLocale | undefined> {
     const { folder, host } = this
+    const command = owner.work && commandOf(owner.work)
     const wanted = parseLocale(command?.env[LOCALE_VARIABLE] ?? '')
-    const values = [...new Set(Object.values(wanted))]
     const hasOwn =
-      host.node.isGuest(record.submitter) ||
-      record.resources?.image !== undefined ||
+      host.node.isGuest(owner.submitter) ||
+      owner.resources?.image !== undefined ||
       LOCALE_NAMES.some((name) => name in host.config.commandsEnv)
-    if (command === undefined || values.length === 0 || hasOwn) return undefined
+    if (command === undefined || wanted['LANG'] === undefined || hasOwn) return undefined
+    const scripts = (await readScripts(command, copy)).filter(({ name }) => !isDataList(name))
+    const text = [...command.argv, ...scripts.map((one) => one.text)].join('\n')
+    const named = [...new Set(text.match(NAMED_LOCALE))].slice(0, LIMITS.namedLocalesMax)
+    const values = [...new Set([...named, ...Object.values(wanted)])]
     const { compiled, lacking } = await this.turns.run('', () => this.find(values))
     const env: Record<string, string> = compiled.length > 0 ? { LOCPATH: folder } : {}
     for (const name of LOCALE_NAMES) {
@@ -63,12 +72,13 @@ export class Locales {
       // An empty variable counts as unset, and hides that of the node.
       if (value || process.env[name]) env[name] = lacking.includes(value) ? FALLBACK : value
     }
-    const used = ['LC_COLLATE', 'LC_NUMERIC', 'LC_TIME'].map(
-      (name) => wanted['LC_ALL'] ?? wanted[name] ?? wanted['LANG'],
-    )
-    const locale = lacking.find((one) => used.includes(one) && one !== FALLBACK)
-    const word = locale && (await findLocaleUse(command, copy))
-    return { env, notices: notice('inputs.no_locale', { node: host.identity.nodeId, locale, word }) }
+    const isPython = PROJECT_TOOLS.pythonPrograms.test(basename(command.argv[0]))
+    const used = [...named, ...(wanted['LC_ALL'] ? [wanted['LC_ALL']] : Object.values(wanted))]
+    const matters = (one: string): boolean => one !== FALLBACK && used.includes(one)
+    return {
+      env,
+      lacking: isPython && !PROJECT_TOOLS.pythonUsesLocale.test(text) ? [] : lacking.filter(matters),
+    }
   }
 
   private async find(values: readonly string[]): Promise<Record<'compiled' | 'lacking', string[]>> {
@@ -110,14 +120,4 @@ export class Locales {
       return false
     }
   }
-}
-
-/** Python ignores the locale, unless its program asks for it. */
-async function findLocaleUse(command: Command, copy: string): Promise<string | undefined> {
-  const { usesLocale, shellScripts } = PROJECT_TOOLS
-  const texts = (await readScripts(command, copy)).map(({ name, text }) =>
-    shellScripts.test(name) ? text : (/\bsetlocale\b/.exec(text)?.[0] ?? ''),
-  )
-  const typed = /(^|\/)(ba|z)?sh$/.test(command.argv[0]) ? command.argv : command.argv.slice(0, 1)
-  return usesLocale.exec([...typed, ...texts].join('\n'))?.[0]
 }

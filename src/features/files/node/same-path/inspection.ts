@@ -1,5 +1,6 @@
 /** Finds out what a command has missed on this worker, and what it has left outside its copy (ADR 0144). */
 
+import { existsSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { isAtOrBelow, LIMITS, NAMED_MAX, PROJECT_TOOLS } from '../../../../base/index.ts'
 import { executionIdOf, type Host } from '../../../../node/index.ts'
@@ -14,7 +15,7 @@ import { locateInCopy, locateInHome } from '../../core/outside-layout.ts'
 import { hasData } from './outside-files.ts'
 import { findCommandHome, readPlainOutsidePaths } from './outside-views.ts'
 import { PathWatch } from './path-watch.ts'
-import { listReusedCaches } from './reused-caches.ts'
+import { listNamedCaches, listReusedCaches } from './reused-caches.ts'
 import { readScripts } from './scripts.ts'
 import type { View } from './views.ts'
 import { prepareWriteSearch } from './written-paths.ts'
@@ -94,9 +95,9 @@ export class Inspection {
       ({ path, target }) => !hasData(locateInCopy(copy, path)) && tested?.includes(target) !== false,
     )
     const scripts = await readScripts(command, copy)
-    const reused = files.watch
-      ? listReusedCaches(command, copy, scripts, log?.read.map(locate) ?? [], beganUnixMs)
-      : []
+    const { missing = [], read = [], written = [] } = log ?? {}
+    const caches = files.watch ? listNamedCaches(command, copy, scripts) : []
+    const reused = listReusedCaches(copy, [...[...read, ...written].map(locate), ...caches], beganUnixMs)
     const inCopy = [
       ...mark('placeholder', [...new Map(empty.map(({ path, target }) => [path, target])).values()]),
       ...mark('reused', reused),
@@ -104,7 +105,7 @@ export class Inspection {
     if (this.isConfined) return { findLeft: async () => inCopy }
     const places = { copy, home: findCommandHome(host), dataDir: host.dataDir }
     const isHere = (files.owner ?? record.submitter) === host.identity.peerId
-    const { missing = [], read = [], written = [] } = log ?? {}
+    missing.push(...caches.filter((path) => basename(path) !== '.cache' && !existsSync(path)))
     const missed = translateMissedPaths(
       isHere ? { missing, read: [], written: [] } : { missing, read, written },
       {

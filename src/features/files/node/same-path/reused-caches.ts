@@ -1,35 +1,51 @@
 /** Finds the folders `.cache` of a copy from which a command has taken what an earlier one left. Its user cannot see them at home. */
 
-import { statSync } from 'node:fs'
-import { join, relative } from 'node:path'
-import { PROJECT_TOOLS, tryOrUndefined } from '../../../../base/index.ts'
+import { readdirSync, statSync } from 'node:fs'
+import { basename, join, relative } from 'node:path'
+import { LIMITS, PROJECT_TOOLS, tryOrUndefined } from '../../../../base/index.ts'
+import { readEnds } from '../../../../os/index.ts'
 import type { Command } from '../../../../task/index.ts'
+import { isDataList } from '../../core/index.ts'
 import type { Script } from './scripts.ts'
 
-const CACHED_PATH = /(?<![^\s"'=<>])(\.\/)?\.cache\/[\w./-]*/g
+/** With the literal start of its path, which `"$(dirname "$0")/.cache"` lacks. That of the home folder is not meant. */
+const CACHED_PATH =
+  /\.cache(?![\w.-])(?<!(?:[\w.-]|(?:~|HOME[})"']*)\/)\.cache)(?:(?<=(?:^|[\s"'=<>])([\w./-]{0,255})\.cache)|)[\w./-]*/g
 
-/** @param read the files that Python has read, as the node finds them. @returns paths relative to the copy. */
-export function listReusedCaches(
-  command: Command,
-  copy: string,
-  scripts: readonly Script[],
-  read: readonly string[],
-  beganUnixMs: number,
-): string[] {
-  // Other programs have no log, so the paths in their scripts count.
-  const named = [{ name: '', text: command.argv.join(' ') }, ...scripts]
-    .flatMap(({ name, text }) => (name.endsWith('.py') ? [] : (text.match(CACHED_PATH) ?? [])))
-    .map((word) => join(copy, command.files?.inside ?? '', word))
+/** Other programs than Python have no log, so the paths in their scripts count. */
+export const listNamedCaches = (command: Command, copy: string, scripts: readonly Script[]): string[] =>
+  [{ name: '', text: command.argv.join(' ') }, ...scripts]
+    .flatMap(({ name, text }) =>
+      name.endsWith('.py') || isDataList(name) ? [] : [...text.matchAll(CACHED_PATH)],
+    )
+    .flatMap(([rest, start = '']) =>
+      start.startsWith('/') ? [] : join(copy, command.files?.inside ?? '', start + rest),
+    )
+
+/** @param used as the node finds them. @returns paths relative to the copy. */
+export function listReusedCaches(copy: string, used: readonly string[], beganUnixMs: number): string[] {
   const isOlder = (path: string): boolean => {
+    if (PROJECT_TOOLS.validatedCaches.test(path)) return false
     const stats = tryOrUndefined(() => statSync(join(copy, path)))
-    return stats !== undefined && (stats.isDirectory() ? stats.birthtimeMs : stats.ctimeMs) < beganUnixMs
+    if (stats === undefined) return false
+    // populi keeps its own files in that folder too.
+    if (basename(path) === '.cache')
+      return (tryOrUndefined(() => readdirSync(join(copy, path))) ?? [])
+        .slice(0, LIMITS.writtenPathProbesMax)
+        .some((name) => isOlder(join(path, name)))
+    // Opening a database may change it.
+    return (
+      (stats.isDirectory() || isDatabase(join(copy, path)) ? stats.birthtimeMs : stats.ctimeMs) < beganUnixMs
+    )
   }
-  const folders = [...read, ...named]
+  const folders = used
     .map((place) => relative(copy, place))
-    .filter((path) => !path.startsWith('../') && !PROJECT_TOOLS.validatedCaches.test(path))
     .flatMap((path) => {
-      const [folder] = /^(.*?\/)??\.cache(?=\/|$)/.exec(path) ?? []
+      const [folder] = /^(?!\.\.\/)(.*?\/)??\.cache(?=\/|$)/.exec(path) ?? []
       return folder && isOlder(path) ? folder : []
     })
   return [...new Set(folders)]
 }
+
+const isDatabase = (place: string): boolean =>
+  tryOrUndefined(() => statSync(place).isFile() && readEnds(place, 15, 15).toString()) === 'SQLite format 3'

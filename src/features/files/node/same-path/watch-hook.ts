@@ -93,6 +93,9 @@ def watch(log, plan):
                 record_use(words[0])
             elif placeholders and self.real is real_stat and words and str(words[0]).rstrip("/") in placeholders:
                 record("p", words[0])
+            # A program may skip its work because it finds a stamp file.
+            elif self.real is real_stat and words and found.st_mode >> 12 == 8 and ".cache/" in str(words[0]):
+                record("r", words[0])
             return found
 
         def __getattr__(self, name):
