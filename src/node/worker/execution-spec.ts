@@ -180,7 +180,7 @@ export function formatEnvOverrideNotices(
       ? `the node assigns its GPUs${given[name] ? '' : '; ask for them with --gpus'}`
       : 'the node sets this variable'
   return Object.keys(asked)
-    .filter((name) => given[name] !== asked[name])
+    .filter((name) => (given[name] ?? '') !== asked[name])
     .map((name) => `populi: your ${name} is not used, because ${why(name)}\n`)
     .join('')
 }
