@@ -22,6 +22,16 @@ const CASES: Record<VariableKind, string> = {
     CONN=AccountName=a;AccountKey=b8== CONFIG={"password":"garden"} ID=123e4567-e89b-12d3-a456-426614174000 ALERTS=https://hooks.example.org/services/T01/B02/x8Kq2LmN4pQr7StUv9WxYz01`,
 }
 
+test.each([
+  ['curl -u ann:garden a.example', 'token'],
+  ['mysql -u ann -pgarden', 'token'],
+  ['sshpass -p garden ssh a', 'token'],
+  ['tool --password garden', 'token'],
+  ['curl -u "ann:$1" a.example; mkdir -p out; sort -u a', 'ordinary'],
+])('a function that runs `%s` is of the kind %s', (body, kind) => {
+  expect(classifyVariable('BASH_FUNC_f%%', `() { ${body}\n}`)).toBe(kind)
+})
+
 test.each(Object.entries(CASES))('variables of the kind %s are recognised', (kind, cases) => {
   const isOther = (text: string): boolean =>
     classifyVariable(text.replace(/=.*/, ''), text.replace(/.*?=/, '')) !== kind

@@ -213,7 +213,8 @@ function judgeVariable(
     ...{ question: undefined, cause, offer: 'stays', isPreselected: false },
   })
   if (kind === 'localhost') return stays('it has an address of this machine')
-  if (kind === 'token' && findFunctionName(name)) return stays('it seems to contain a token')
+  if (kind === 'token' && findFunctionName(name))
+    return stays('it seems to contain a token or password; define it in a script of the project')
   if (kind === 'token') return namedBy ? { ...common, ...ASKED_SECRET } : stays('it looks like a token')
   const isUsed = findTerm(survey, name) !== undefined || isReadByLibraries(name)
   // The survey has followed the paths of a used variable. One without a row is not here, so it is meant for the worker.

@@ -74,6 +74,9 @@ const IDENTIFIER = /^[A-Za-z_]\w*$/
 /** The functions that Environment Modules, Fedora and version managers export at a login. */
 const FUNCTION_OF_THE_MACHINE =
   /^(_module\w*|_spack\w*|_+(conda|mamba|rvm)\w*|module|switchml|scl|which|gawk\w+|spack|conda|(micro)?mamba|nvm\w*|rvm\w*|asdf|mise)$/
+/** As for curl, mysql and sshpass. */
+const PASSWORD_OPTION =
+  /\s(-u|--user)[ =]?["']?[\w.@-]+:[^\s$]|\s--(password|token|api-key) ["']?[^\s$"'-]|\b(mysql\w*|mariadb|sshpass)\b.* -p ?["']?[^\s$"']/
 const CALLS_MODULES = /\bLMOD_|\bmodule ml\b/
 
 /** The name of the function that bash exports as this variable. */
@@ -99,7 +102,9 @@ function classifyFunction(name: string, body: string): VariableKind {
   if (FUNCTION_OF_THE_MACHINE.test(name) || CALLS_MODULES.test(body)) return 'machine'
   if (LOCAL_ADDRESS.test(body)) return 'localhost'
   // `token=$1` has no token.
-  return looksLikeCredential('', body.replace(/[=: ]+["']?\$/g, '$')) ? 'token' : 'ordinary'
+  return PASSWORD_OPTION.test(body) || looksLikeCredential('', body.replace(/[=: ]+["']?\$/g, '$'))
+    ? 'token'
+    : 'ordinary'
 }
 
 export function classifyVariable(name: string, value: string): VariableKind {
