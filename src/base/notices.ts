@@ -21,6 +21,8 @@ export const NOTICES = {
     'inputs.unlisted_results':
       'the command has written {paths}, beyond the paths that travel with it, so those results are in {folder}; `--with PATH` lets a command write there',
     'files.not_downloaded': '{path} stays on {node}: {cause}',
+    'task.member_outputs_left':
+      'further outputs of the members stay on their workers, outside of the folder; `populi files MEMBER` names those of each',
     'dataset.files_left':
       '{node} keeps what the command has {change}, and no other task sees it: {paths}; {advice}',
     'dataset.files_replaced':
@@ -35,8 +37,6 @@ export const NOTICES = {
       'your machine lacks {paths}, so on {node} it was an empty place for results, and the command has left it empty; if it should have filled that, let it test for a file in it',
     'inputs.worker_path':
       '{node} has {paths} itself {detail}, so the command uses that, and what it writes there is not downloaded',
-    'inputs.no_locale':
-      '{node} lacks the locale {locales}, so the command had the order and formats of C; `sudo apt install locales` there adds it, and `--env LC_ALL=C` does without yours',
     'inputs.not_mounted':
       'on {node}, the command does not find {paths} under that name, except through arguments and variables, because it cannot be mounted: {cause}',
     'files.other_folder': '{subject} names {place}; with `--same-path` {effect}',
@@ -70,6 +70,8 @@ export const NOTICES = {
     'task.advice': '{advice}',
   },
   changed: {
+    'inputs.no_locale':
+      '{node} lacks the locale {locales}, so the command had the order and formats of C; `sudo apt install locales` there adds it, and `--env LC_ALL=C` does without yours',
     'inputs.undecided':
       'the project names {names}, which the command does not get; `--inputs all` passes that, and `--inputs git` ends this notice',
     'inputs.stay': 'the command does not get {names}, because {cause}',

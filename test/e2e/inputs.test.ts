@@ -236,6 +236,10 @@ describe.runIf(canRunLaptopAndDesk())('2 real nodes', () => {
       `printf 'C := .cache\\nall: $(C)/a; cat $<\\n$(C)/a: ; mkdir -p $(C); cp in $@\\n' >Makefile`,
     ],
     [
+      'python3 -B sub.py',
+      `echo 'import os; os.system("mkdir -p .cache; [ -e .cache/a ] || cp in .cache/a; cat .cache/a")' >sub.py`,
+    ],
+    [
       'python3 -B stamp.py',
       `echo 'import os; old = os.path.exists(".cache/done"); os.makedirs(".cache", exist_ok=True); old or open(".cache/done", "w"); print(1)' >stamp.py`,
     ],
@@ -262,6 +266,9 @@ describe.runIf(canRunLaptopAndDesk())('2 real nodes', () => {
       `mkdir .cache; echo 7 >.cache/w; echo 'cat .cache/w 2>/dev/null || true' >t.sh`,
     )
     expect((await type(`${RUN} --inputs project -- sh t.sh`)).err).toContain('--with .cache/w')
+    const run = async (script: string) => (await type(`${RUN} --inputs project -- sh -c '${script}'`)).err
+    expect(await run('C=.cache; cat $C/w 2>/dev/null || true')).toContain('--with .cache')
+    expect(await run('rm -rf .cache; true --exclude=.cache')).toBe('')
   })
 
   it('the scripts of an environment are not searched for paths', async () => {

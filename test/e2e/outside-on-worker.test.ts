@@ -1,5 +1,5 @@
 /** How a command finds the paths outside its folder, on a worker that is a plain account with another home folder. */
-import { dirname } from 'node:path'
+import { basename, dirname } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { canRunLaptopAndDesk, LaptopAndDesk } from './support/laptop-and-desk.ts'
 import type { UserShell } from './support/user-shell.ts'
@@ -157,6 +157,24 @@ describe.runIf(canRunLaptopAndDesk()).each(['allowed', 'forbidden'] as const)(
       )
       mesh.account.sh('rm loop_1.txt part_aa')
       for (const name of ['loop_1.txt', 'part_aa']) expect(err).toContain(`${home}/${name} stays on desk`)
+    })
+
+    it('an output is named that a script writes after it has gone to the home folder', async () => {
+      open()
+      const { err } = await does(`printf 'cd\\necho 1 >left\\n' >run.sh; ${RUN} -- sh run.sh`)
+      const [, path] = /(\S+\/left) stays on desk/.exec(err) ?? []
+      expect(mesh.account.sh(`cat ${path}; rm ${path}`)).toBe('1\n')
+    })
+
+    it('an array says that it has more outputs than it names', async () => {
+      open()
+      const stem = basename(mesh.folder)
+      const { err } = await does(
+        `${RUN} --array 1-12 --env STEM=${stem} -- sh -c 'echo 1 >/var/tmp/$STEM-$POPULI_ARRAY_INDEX'`,
+      )
+      mesh.account.sh(`rm /var/tmp/${stem}-*`)
+      expect(err).toMatch(new RegExp(`/var/tmp/${stem}-\\d+ stays on desk`))
+      expect(err).toContain('further outputs')
     })
 
     it('the outputs in a list of data are named, and many in one folder by that folder', async () => {

@@ -14,6 +14,7 @@ const TESTED_BY: Partial<Record<NoticeCode, readonly [file: string, expected: st
   'files.not_uploaded': ['cli/travelling-files', 'not uploaded: data'],
   'environment.unread_indexes': ['features/environments/home', 'environment.unread_indexes'],
   'inputs.no_locale': ['e2e/inputs', 'lacks the locale'],
+  'task.member_outputs_left': ['e2e/outside-on-worker', 'further outputs'],
   'inputs.missed': ['e2e/missed-paths', 'has looked for'],
   'inputs.placeholder': ['e2e/missed-paths', 'an empty place'],
   'inputs.undecided': ['e2e/inputs', 'passes that'],

@@ -6,7 +6,9 @@
 import {
   LIMITS,
   listLeftFileNotices,
+  NAMED_MAX,
   type NodeId,
+  type Notice,
   notice,
   type PeerId,
   reservationOf,
@@ -56,7 +58,7 @@ export class TaskArrayDriver {
   private readonly array: Submission
   private readonly members = new Set<Submission>()
   private readonly failures = new MemberFailures()
-  private readonly namedCauses = new Set<string>()
+  private readonly namedCauses = new Map<string, readonly Notice[]>()
   private readonly names = new Map<PeerId, NodeId>()
   private isMaking = false
   private awaited: Submission | undefined
@@ -236,7 +238,7 @@ export class TaskArrayDriver {
     this.failures.record(attempt.peer, state === 'completed', this.context.scheduler.now())
   }
 
-  /** The first member with each cause speaks for the others. */
+  /** The first member with each cause speaks for the others. Outputs outside the folder differ, so it says that there are more. */
   private warnOfLeftFiles({ outcome, attempt, taskId, work }: TaskRecord): void {
     const all = listLeftFileNotices(
       outcome?.files?.stays ?? [],
@@ -244,9 +246,13 @@ export class TaskArrayDriver {
       taskId,
       uploadedFolderOf(work)?.inside,
     )
-    for (const { because, ...one } of all.filter(({ because }) => !this.namedCauses.has(because))) {
-      this.namedCauses.add(because)
-      this.array.addFolderNotices([one])
+    for (const [because, some] of Map.groupBy(all, (one) => one.because)) {
+      const named = this.namedCauses.get(because)
+      const own = some.slice(0, NAMED_MAX).map(({ code, text }) => ({ code, text }))
+      if (named === undefined) this.namedCauses.set(because, own)
+      const isNew = ({ text }: Notice): boolean => !(named ?? own).some((one) => one.text === text)
+      const more = because === 'elsewhere' && some.some(isNew) ? notice('task.member_outputs_left', {}) : []
+      this.array.addFolderNotices([...more, ...(named ? [] : own)])
     }
   }
 

@@ -105,7 +105,7 @@ export class Inspection {
     if (this.isConfined) return { findLeft: async () => inCopy }
     const places = { copy, home: findCommandHome(host), dataDir: host.dataDir }
     const isHere = (files.owner ?? record.submitter) === host.identity.peerId
-    missing.push(...caches.filter((path) => basename(path) !== '.cache' && !existsSync(path)))
+    missing.push(...caches.filter((path) => !existsSync(path)))
     const missed = translateMissedPaths(
       isHere ? { missing, read: [], written: [] } : { missing, read, written },
       {

@@ -12,14 +12,17 @@ import type { Script } from './scripts.ts'
 const CACHED_PATH =
   /\.cache(?![\w.-])(?<!(?:[\w.-]|(?:~|HOME[})"']*)\/)\.cache)(?:(?<=(?:^|[\s"'=<>])([\w./-]{0,255})\.cache)|)[\w./-]*/g
 
-/** Other programs than Python have no log, so the paths in their scripts count. */
+const NO_USE = /\brm [^\n;&|]*|--exclude[= ]\S+/g
+const STARTS_PROGRAM = /^.*\b(subprocess\.|os\.(system|popen)).*$/gm
+
+/** Other programs than Python have no log, so the paths in their scripts count, and in the lines of Python that start them. */
 export const listNamedCaches = (command: Command, copy: string, scripts: readonly Script[]): string[] =>
   [{ name: '', text: command.argv.join(' ') }, ...scripts]
-    .flatMap(({ name, text }) =>
-      name.endsWith('.py') || isDataList(name) ? [] : [...text.matchAll(CACHED_PATH)],
-    )
+    .filter(({ name, text }) => !isDataList(name) && text.includes('.cache'))
+    .flatMap(({ name, text }) => (name.endsWith('.py') ? (text.match(STARTS_PROGRAM) ?? []) : text))
+    .flatMap((text) => [...text.replace(NO_USE, '').matchAll(CACHED_PATH)])
     .flatMap(([rest, start = '']) =>
-      start.startsWith('/') ? [] : join(copy, command.files?.inside ?? '', start + rest),
+      start.startsWith('/') ? [] : join(copy, command.files?.inside ?? '', start + rest.replace(/\/$/, '')),
     )
 
 /** @param used as the node finds them. @returns paths relative to the copy. */

@@ -6,14 +6,12 @@ import { setImmediate } from 'node:timers/promises'
 import { LIMITS, PROJECT_TOOLS, tryOrUndefined } from '../../../../base/index.ts'
 import { readEnds } from '../../../../os/index.ts'
 import type { Command } from '../../../../task/index.ts'
-import { isDataList, mayBeScript, readMentions } from '../../core/index.ts'
+import { isDataList, type Mentions, mayBeScript, readMentions } from '../../core/index.ts'
 import { commandText, listWords, withoutComments } from './facts.ts'
 
-export interface Script {
+export interface Script extends Pick<Mentions, 'paths' | 'inputs'> {
   readonly name: string
   readonly text: string
-  /** Its words that may lead out of the folder. */
-  readonly paths: readonly string[]
 }
 
 /** The scripts, configs and lists that the command names, and those that they name. It runs for every task, and the copy is on a local disk. */
@@ -37,7 +35,8 @@ export async function readScripts(command: Command, copy: string): Promise<Scrip
         const code = readCode(path)
         if (code === undefined) continue
         bytesLeft[kind] -= Math.max(code.length, LIMITS.followedBytesMax / LIMITS.surveyedFilesMax)
-        found.push({ name, text: code, paths: readMentions(name, code).paths })
+        const { paths, inputs = [] } = readMentions(name, code)
+        found.push({ name, text: code, paths, inputs })
         if (!isDataList(name)) texts.push({ text: code, folder: dirname(path) })
         await setImmediate()
       }

@@ -38,6 +38,9 @@ interface WriteSearch {
 /** What follows the literal start of a name, as in `/tmp/part_$i.txt`. */
 const COMPUTED_REST = /(?<=.[^/])[$*?%].*/s
 
+/** As in `/tmp/$USER/out` and `cd /tmp`, where any new name in that folder may be an output. */
+const OPEN_FOLDER = /(?<![\w./}-])(?:\/var)?\/tmp(?=\/[${])|(?<=\bcd )(?:\/var)?\/tmp(?![\w/.-])/g
+
 const isCache = (name: string): boolean => isMachineSpecificName(name) || PROJECT_TOOLS.cacheName.test(name)
 
 /** @returns the search, which never rejects. */
@@ -56,7 +59,7 @@ export function prepareWriteSearch(command: Command, search: WriteSearch): () =>
     .map(({ word }) => resolvePathWord(word.replace(COMPUTED_REST, ''), search))
   const mentioned = [
     ...[...command.argv, ...values].flatMap(findPathWords).map(({ word }) => word),
-    ...search.scripts.flatMap(({ paths }) => paths),
+    ...search.scripts.flatMap(({ paths, inputs = [] }) => [...paths, ...inputs]),
   ].map((word) => resolvePathWord(word, search))
   const logged = search.logged.filter((path) => !PROJECT_TOOLS.libraryPlaces.test(path))
   // A folder stands for several files, unless it is the home folder or the like.
@@ -73,6 +76,9 @@ export function prepareWriteSearch(command: Command, search: WriteSearch): () =>
   const mayBeResult = (path: string): boolean => !path.split('/').some(isCache) && !isExcluded(path)
   return async () => {
     const completed = await completeNames(stems.filter((path) => isOrdinary(path) && mayBeResult(path)))
+    for (const folder of new Set(texts.flatMap((text) => text.match(OPEN_FOLDER) ?? [])))
+      for (const name of await listFirstNames(folder, LIMITS.followedNamesMax).catch(() => []))
+        if (!PROJECT_TOOLS.libraryPlaces.test(join(folder, name))) completed.push(join(folder, name))
     const paths = [
       ...new Set([
         ...[...ordinary, ...completed.filter(isOrdinary)].filter(mayBeResult),
