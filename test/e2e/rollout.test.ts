@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { controlClient } from '../../bootstrap/testbeds/control-client.ts'
 import { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
+import { untilConnected } from './support/conditions.ts'
 import { TestMesh } from './support/mesh.ts'
 
 const TOKEN = 'the-token-of-this-mesh'
@@ -56,6 +57,7 @@ it('3 machines, the only voter away: the way back reaches the other one, and the
   await laptop.up()
   const toAttic = { argv: ['true'], on: 'attic', env: {}, cwd: undefined, timeoutMs: undefined }
   await expect.poll(() => controlClient(laptop.dataDir).plan(toAttic)).toMatchObject({ node: 'attic' })
+  await untilConnected([laptop, desk, mesh.get('attic')])
   expect((await desk.status()).authority.voters).toEqual(['desk'])
   await desk.end('SIGKILL')
 
