@@ -35,7 +35,7 @@ interface WriteSearch {
   readonly logged: readonly string[]
 }
 
-/** What follows the literal start of a name, as in `/tmp/part_$i.txt`. */
+/** Matches the variable or wildcard in a path and all after it, such as `$i.txt` in `/tmp/part_$i.txt`. */
 const COMPUTED_REST = /(?<=.[^/])[$*?%].*/s
 
 /** As in `/tmp/$USER/out` and `cd /tmp`, where any new name in that folder may be an output. */
