@@ -17,8 +17,8 @@ afterEach(stopAll)
 
 const settings = { relayAfterMs: 0, addressCheckMs: 50, lookupAfterFailures: 1e9 }
 
-/** The spokes `a` and `b` do not listen, and dial the hubs. */
-async function startStar(hubCount = 1) {
+/** The spokes `a` and `b` do not listen, and dial the hubs. If both dial each other, either circuit may be the one that stays. */
+async function startStar(hubCount = 1, dialling: 'both' | 'a' = 'both') {
   const keys = seeds(hubCount + 3)
   const [roster, refused] = [new Set(keys.map(peerIdOfSeed)), new Set<PeerId>()]
   const start = (seed: Uint8Array, listen?: string[]) =>
@@ -27,8 +27,9 @@ async function startStar(hubCount = 1) {
   const hubs = (await Promise.all(keys.slice(3).map((seed) => start(seed)))) as [TestNode, ...TestNode[]]
   const all = [a, b, ...hubs]
   for (const node of all) {
+    const relays = hubs.includes(node) || (node === b && dialling === 'a') ? [] : hubs
     node.network.setRelayRules({
-      listRelays: (peer) => hubs.map((one) => one.peer).filter((one) => one !== peer && !hubs.includes(node)),
+      listRelays: (peer) => relays.map((one) => one.peer).filter((one) => one !== peer),
       mayUse: () => true,
       mayForward: (from) => !refused.has(node.peer) && !refused.has(from),
     })
@@ -131,7 +132,7 @@ test('a peer without a credential, an expelled one and one that the rules refuse
 })
 
 test("3 nodes: a sender that ignores its credit cannot fill a relay's memory while the receiver stalls", async () => {
-  const { a, b, used } = await startStar()
+  const { a, b, used } = await startStar(1, 'a')
   const connectionTo = (from: TestNode, to: TestNode) =>
     hostOf(from)
       .getConnections()
