@@ -4,8 +4,11 @@
  */
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { controlClient } from '../../bootstrap/testbeds/control-client.ts'
 import { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
 import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
+import type { TaskId } from '../../src/base/index.ts'
+import type { TaskView } from '../../src/node/control/index.ts'
 import { untilConnected } from './support/conditions.ts'
 import { canRunLaptopAndDesk, LaptopAndDesk } from './support/laptop-and-desk.ts'
 import { TracedRun, type Verdict } from './support/traced-run.ts'
@@ -88,12 +91,17 @@ describe.runIf(canRun)('3 real nodes, a worker that can mount', { timeout: TIMEO
       await run.trace()
       return run.typeCommand(`${submit} --after ${gate} --files --inputs all --`)
     })
+    // A slow hand-over goes on after `submit`. A task with a data set needs its source beyond that.
+    const [laptop, independent] = [controlClient(mesh.laptop.dataDir), [] as string[]]
+    for (const task of submitted.map(({ out }) => out as TaskId)) {
+      const isKept = ({ submitter, needsThisNode }: TaskView) => submitter === 'nas' && !needsThisNode
+      await expect.poll(() => laptop.task(task)).toSatisfy(isKept)
+      if ((await laptop.awaitedDatasets({ task })).names.length === 0) independent.push(task)
+    }
+    expect(independent.length, submitted.map(({ err }) => err).join('')).toBeGreaterThan(LAYOUTS / 2)
     await mesh.laptop.end('SIGTERM')
     await user.does('touch $GATE')
-    // A task with a data set needs its source, and says so.
-    const independent = submitted.filter(({ err }) => err.includes('may sleep'))
-    expect(independent.length, submitted[0]?.err).toBeGreaterThan(LAYOUTS / 2)
-    for (const { out } of independent) await nas.call(['wait', out])
+    for (const task of independent) await nas.call(['wait', task])
     await mesh.laptop.up()
     await untilConnected([nas, mesh.desk, mesh.laptop])
 
