@@ -18,6 +18,8 @@ self=$(readlink -f -- "$0")
 folder=\${self%/bin/populi}
 export ${variables.trim()}
 ${KEEP_FUNCTIONS}
+# As sh, bash adds this option to an exported SHELLOPTS.
+[ -z "$BASH_VERSION" ] || set +o posix
 exec "$folder/bin/node" ${flags} "$folder/dist/cli/main.js" "$@"
 `
 }

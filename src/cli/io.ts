@@ -167,7 +167,5 @@ function restoreFunctions(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
     if (at > 0) env[text.slice(0, at)] = text.slice(at + 1)
   }
   delete env['POPULI_FUNCTIONS']
-  // Where the launcher's `sh` is bash, it has added its own option.
-  if (env['SHELLOPTS']) env['SHELLOPTS'] = env['SHELLOPTS'].replace(':posix', '')
   return env
 }

@@ -51,6 +51,16 @@ test('the command finds its program through links, from any folder, with spaces 
   ])
 })
 
+test.each(['dash', 'bash --posix'])('under %s, the command passes on the exported options of bash', (sh) => {
+  const tree = mkdtempSync(join(folder, 'options-'))
+  mkdirSync(join(tree, 'bin'))
+  writeFileSync(join(tree, 'bin/populi'), launcher('#!/usr/bin/env -S A=1 node --\n'))
+  writeFileSync(join(tree, 'bin/node'), '#!/bin/dash\necho "$SHELLOPTS"\n', { mode: 0o755 })
+  const env = { PATH: '/usr/bin:/bin', SHELLOPTS: 'pipefail' }
+  const options = execFileSync('env', [...sh.split(' '), join(tree, 'bin/populi')], { env, encoding: 'utf8' })
+  expect(options.match(/pipefail|posix/g)).toEqual(['pipefail'])
+})
+
 test('a package has the binaries of its platform only', () => {
   const files = [
     '@koromix/koffi-linux-x64/linux_x64/koffi.node',
