@@ -71,7 +71,7 @@ export const NOTICES = {
   },
   changed: {
     'inputs.no_locale':
-      '{node} lacks the locale {locales}, so the command had the order and formats of C; `sudo apt install locales` there adds it, and `--env LC_ALL=C` does without yours',
+      '{node} lacks the locale {locales}, so programs of the command had the order and formats of C; `sudo apt install locales-all` there adds it, and `--env LC_ALL=C` does without yours',
     'inputs.undecided':
       'the project names {names}, which the command does not get; `--inputs all` passes that, and `--inputs git` ends this notice',
     'inputs.stay': 'the command does not get {names}, because {cause}',

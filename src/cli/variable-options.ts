@@ -112,6 +112,19 @@ const USUAL_UMASK = 0o022
 const umaskVariableOf = ({ umask = USUAL_UMASK }: CliIo): Record<string, string> =>
   umask === USUAL_UMASK ? {} : { POPULI_UMASK: umask.toString(8).padStart(3, '0') }
 
+/** Programs fall back to C if this machine lacks one of the locales, and `locale` then complains. */
+function readLocale(env: CliIo['env']): string {
+  const locale = formatLocale(env)
+  if (!/=(?!(C|C\.UTF-8|POSIX)( |$))/.test(locale)) return locale
+  const { spawnSync } = process.getBuiltinModule('node:child_process')
+  const { stderr } = spawnSync('/usr/bin/locale', {
+    env,
+    encoding: 'utf8',
+    timeout: LIMITS.localeProgramMsMax,
+  })
+  return stderr ? formatLocale({}) : locale
+}
+
 /** Adds variables and secrets to the request. Env files are not uploaded, unless `--with` names them, because the copies would outlive the task. */
 export async function addTaskVariables<Request extends Pick<RunRequest, 'folder' | 'env'>>(
   io: CliIo,
@@ -127,7 +140,7 @@ export async function addTaskVariables<Request extends Pick<RunRequest, 'folder'
     .map((file) => relative(folder.path, absolutePath(io, file)))
     .filter((path) => !path.startsWith('../') && !folder.also.includes(path))
   const keep = [...new Set([...(folder.keep ?? []), ...inside])]
-  const locale = options.exported && { [LOCALE_VARIABLE]: formatLocale({ ...io.env, ...variables.env }) }
+  const locale = options.exported && { [LOCALE_VARIABLE]: readLocale({ ...io.env, ...variables.env }) }
   const env = { ...umaskVariableOf(io), ...locale, ...variables.env }
   return { ...request, ...variables, env, ...(inside.length > 0 && { folder: { ...folder, keep } }) }
 }

@@ -2,6 +2,7 @@
 import { existsSync, mkdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { untilConnected } from './support/conditions.ts'
 import { canRunLaptopAndDesk, LaptopAndDesk } from './support/laptop-and-desk.ts'
 import type { UserShell } from './support/user-shell.ts'
 import { isInstalled, TestWindow } from './support/window.ts'
@@ -164,12 +165,26 @@ describe.runIf(canRunLaptopAndDesk())('2 real nodes', () => {
   describe.runIf(existsSync('/usr/share/i18n/locales/de_DE'))('the locale', () => {
     const SORT = `touch a B c; echo 'echo [aBc]; ls [aBc] | LANG=C sort | xargs; /usr/bin/printf "%.1f" 2' >t.sh`
 
+    const install = (...names: string[]): string =>
+      names
+        .map(
+          (name) => `localedef --no-archive -i ${name === 'xx_XX' ? 'de_DE' : name} -f UTF-8 ~/${name}.UTF-8`,
+        )
+        .join('; ')
+
     it('orders and formats as at home, although the worker has not installed it', async () => {
-      const type = await openProject(`${SORT}; localedef --no-archive -i de_DE -f UTF-8 ~/de_DE.UTF-8`)
+      const type = await openProject(`${SORT}; ${install('de_DE')}`)
       const german = 'export LOCPATH=~ LANG=de_DE.UTF-8; unset LC_ALL;'
       const atHome = await type(`${german} bash t.sh`)
       expect(atHome.out).toBe('a B c\nB a c\n2,0')
       expect(await type(`${german} ${RUN} --inputs project -- bash t.sh`)).toEqual(atHome)
+      expect((await type('populi wait $(populi retry last) >&2; populi logs last')).out).toBe(atHome.out)
+      expect((await type(`${german} ${RUN} --inputs project -- env -i LANG=de_DE.UTF-8 true`)).err).toContain(
+        'desk lacks the locale de_DE.UTF-8',
+      )
+      expect((await type(`unset LC_ALL; LANG=fy_DE.UTF-8 ${RUN} --inputs project -- bash t.sh`)).out).toBe(
+        'B a c\nB a c\n2.0',
+      )
       for (const other of ['--inputs git --', '--inputs project -- LC_ALL=C'])
         expect(await type(`${german} ${RUN} ${other} bash t.sh`)).toMatchObject({
           out: 'B a c\nB a c\n2.0',
@@ -179,19 +194,30 @@ describe.runIf(canRunLaptopAndDesk())('2 real nodes', () => {
 
     it('that a script names is there too, also for `exec`', async () => {
       const type = await openProject(
-        `printf 'z\\nä\\nb\\n' >words; echo 'LC_ALL=sv_SE.UTF-8 sort words; sort words' >t.sh`,
+        `printf 'z\\nä\\nb\\n' >words; echo 'LC_ALL=sv_SE.UTF-8 sort words; sort words' >t.sh; ${install('de_DE')}`,
       )
-      const { out } = await type(`unset LC_ALL; export LANG=de_DE.UTF-8
+      const { out } = await type(`unset LC_ALL; export LOCPATH=~ LANG=de_DE.UTF-8
         id=$(populi submit --on desk --files --inputs project -- sh -c "sh t.sh >own; touch done; $WAIT")
         until populi exec $id -- test -e done; do :; done
         populi exec $id -- sh t.sh | xargs; touch $GATE; populi wait $id >&2; xargs <own`)
       expect(out).toBe('b z ä ä b z\nb z ä ä b z')
     })
 
+    it('that is lacking is named also after a restart of the node', async () => {
+      const type = await openProject(install('xx_XX'))
+      const { out: task } = await type(`unset LC_ALL; export LOCPATH=~ LANG=xx_XX.UTF-8
+        id=$(populi submit --on desk --files --inputs project -- sh -c "$WAIT")
+        until populi exec $id -- true; do :; done; echo $id`)
+      await mesh.desk.crash()
+      await mesh.desk.up()
+      await untilConnected([mesh.laptop, mesh.desk])
+      expect((await type(`touch $GATE; populi wait ${task} 2>&1`)).out).toContain('desk lacks the locale')
+    })
+
     it('is named after the task if the worker cannot make it, unless that is plain Python', async () => {
-      const type = await openProject(SORT)
+      const type = await openProject(`${SORT}; ${install('xx_XX')}`)
       const options = '--on desk --files --inputs project --'
-      const lacking = 'unset LC_ALL; export LANG=xx_XX.UTF-8;'
+      const lacking = 'unset LC_ALL; export LOCPATH=~ LANG=xx_XX.UTF-8;'
       expect((await type(`${lacking} populi wait $(populi submit ${options} bash t.sh) 2>&1`)).out).toContain(
         'desk lacks the locale xx_XX.UTF-8',
       )
@@ -269,6 +295,14 @@ describe.runIf(canRunLaptopAndDesk())('2 real nodes', () => {
     const run = async (script: string) => (await type(`${RUN} --inputs project -- sh -c '${script}'`)).err
     expect(await run('C=.cache; cat $C/w 2>/dev/null || true')).toContain('--with .cache')
     expect(await run('rm -rf .cache; true --exclude=.cache')).toBe('')
+  })
+
+  it('new files in an uploaded cache are named, with the command that fetches them', async () => {
+    const type = await openProject('mkdir .cache; echo 7 >.cache/w')
+    expect((await type(`${RUN} --with .cache -- cat .cache/w`)).err).not.toContain('stays on desk')
+    const { err } = await type(`${RUN} --with .cache -- sh -c 'echo 8 >.cache/new'`)
+    const [, fetch] = /\.cache stays on desk.*`(populi cp .*)`/.exec(err) ?? []
+    expect((await type(`${fetch} >&2; cat .cache/new`)).out, err).toBe('8')
   })
 
   it('the scripts of an environment are not searched for paths', async () => {

@@ -210,6 +210,7 @@ const STAY_CAUSES: Readonly<Record<string, string>> = {
   too_deep: 'its folders are nested too deeply',
   // From a worker of version 0.5.
   git_failed: 'git could not read its new commits there, and the next task replaces it',
+  sent_cache: 'of a cache, only the uploaded files are downloaded, and no new ones',
   outside: 'it lies outside of the folder, and is deleted with the copy',
   // From a worker before version 0.7.
   recent: 'a checkpoint of the last seconds, which may be incomplete, comes only with `--get`',
@@ -233,7 +234,10 @@ function listLeftPathNotices(view: TaskView, folder: Folder): Notice[] {
     )
       return undefined
     const source = quoteForShell([`${task}:${relative(`/copy/${inside ?? ''}`, `/copy/${path}`)}`])
-    return STAY_CAUSES[because] + (because === 'outside' ? `; \`populi cp ${source} .\` fetches it` : '')
+    return (
+      STAY_CAUSES[because] +
+      (['outside', 'sent_cache'].includes(because) ? `; \`populi cp ${source} .\` fetches it` : '')
+    )
   }
   return [
     ...stays.flatMap(({ path, because }) =>

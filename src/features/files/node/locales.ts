@@ -25,6 +25,9 @@ const FALLBACK = 'C.UTF-8'
 /** As in `LC_ALL=sv_SE.UTF-8 sort`, or in a call of `setlocale`. */
 const NAMED_LOCALE = /\b[a-z]{2,3}_[A-Z]{2}\.(UTF|utf)-?8\b/g
 
+/** These pass on a locale without `LOCPATH`. */
+const DROPS_LOCPATH = /\bsudo |(\benv +(-i|-|--ignore-environment) |\benv=\{(?!\*\*)).*\b(LANG|LC_[A-Z]+)\b/
+
 /** `locale -a` lists `en_US.UTF-8` as `en_US.utf8`. */
 const normalize = (locale: string): string =>
   locale.replace(/\.[^@]*/, (codeset) => codeset.toLowerCase().replaceAll('-', ''))
@@ -62,7 +65,7 @@ export class Locales {
       LOCALE_NAMES.some((name) => name in host.config.commandsEnv)
     if (command === undefined || wanted['LANG'] === undefined || hasOwn) return undefined
     const scripts = (await readScripts(command, copy)).filter(({ name }) => !isDataList(name))
-    const text = [...command.argv, ...scripts.map((one) => one.text)].join('\n')
+    const text = [command.argv.join(' '), ...scripts.map((one) => one.text)].join('\n')
     const named = [...new Set(text.match(NAMED_LOCALE))].slice(0, LIMITS.namedLocalesMax)
     const values = [...new Set([...named, ...Object.values(wanted)])]
     const { compiled, lacking } = await this.turns.run('', () => this.find(values))
@@ -75,10 +78,8 @@ export class Locales {
     const isPython = PROJECT_TOOLS.pythonPrograms.test(basename(command.argv[0]))
     const used = [...named, ...(wanted['LC_ALL'] ? [wanted['LC_ALL']] : Object.values(wanted))]
     const matters = (one: string): boolean => one !== FALLBACK && used.includes(one)
-    return {
-      env,
-      lacking: isPython && !PROJECT_TOOLS.pythonUsesLocale.test(text) ? [] : lacking.filter(matters),
-    }
+    if (isPython && !PROJECT_TOOLS.pythonUsesLocale.test(text)) return { env, lacking: [] }
+    return { env, lacking: [...lacking, ...(DROPS_LOCPATH.test(text) ? compiled : [])].filter(matters) }
   }
 
   private async find(values: readonly string[]): Promise<Record<'compiled' | 'lacking', string[]>> {

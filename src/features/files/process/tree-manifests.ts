@@ -25,6 +25,7 @@ const pathLeftOnWorkerSchema = z.strictObject({
   because: z.enum([
     'foreign',
     'machine',
+    'sent_cache',
     'kept',
     'leads_out',
     'too_deep',

@@ -16,8 +16,8 @@ export async function askForMachine(person: UserPrompter): Promise<'git' | 'proj
     [
       'A command often needs more than git would commit. Your own machines can also',
       'get the whole repository, its small ignored files, the paths that you type,',
-      'and the exported variables of your shell, except tokens. This holds for all',
-      'projects and scripts, until you change it with `--inputs ask`.\n',
+      'and the variables and functions that your shell exports, except tokens. This',
+      'holds for all projects and scripts, until you change it with `--inputs ask`.\n',
     ].join('\n'),
   )
   return (await askYesOrNo(person, 'May they?', true)) ? 'project' : 'git'

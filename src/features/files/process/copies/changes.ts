@@ -16,7 +16,7 @@ import {
   unlinkSync,
 } from 'node:fs'
 import { dirname } from 'node:path'
-import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
+import { LIMITS, PROJECT_TOOLS, tryOrUndefined } from '../../../../base/index.ts'
 import {
   ancestorFoldersOf,
   type Entry,
@@ -170,8 +170,8 @@ class Scan {
       const isSent = this.before.placed.has(inside) || this.folders.has(inside)
       const because = this.keep.has(inside) ? 'kept' : isMachineSpecificName(one.name) ? 'machine' : undefined
       if (isRepositoryName(one.name) && isSent) continue
-      if (!isSent && takes === 'sent') continue
-      if (this.inDatasets.has(inside)) this.takeFolderOfDataset(inside)
+      if (!isSent && takes === 'sent') this.recordNewInCache(inside)
+      else if (this.inDatasets.has(inside)) this.takeFolderOfDataset(inside)
       else if (this.before.datasets?.includes(inside)) continue
       else if (!isSent && because !== undefined) this.recordIfWritten(inside, because)
       else if (Buffer.byteLength(inside) > LIMITS.resultPathBytesMax) this.recordIfWritten(path, 'too_deep')
@@ -255,6 +255,14 @@ class Scan {
   private recordIfWritten(path: string, because: PathLeftOnWorker['because']): void {
     if (isDisposableCacheName(nameOf(path)) || this.stays.at(-1)?.path === path) return
     if (this.isWritten(path)) this.stays.push({ path, because })
+  }
+
+  /** A user who uploads files of a cache expects its new ones too. */
+  private recordNewInCache(path: string): void {
+    const [cache] = /^(.*?\/)??\.cache(?=\/)/.exec(path) ?? []
+    const isNamed = this.stays.some((one) => one.path === cache && one.because === 'sent_cache')
+    if (cache && !isNamed && !PROJECT_TOOLS.validatedCaches.test(path) && this.isWritten(path))
+      this.stays.push({ path: cache, because: 'sent_cache' })
   }
 
   /** Whether the command wrote at or below `root`. Checks a limited number of entries, breadth first. */
