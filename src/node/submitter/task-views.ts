@@ -106,6 +106,13 @@ export function buildTaskView(record: TaskRecord): TaskView {
   }
 }
 
+/** These explain a restart, although the task gets them only while it is placed again. */
+const RESTART_REASONS: ReadonlySet<string | undefined> = new Set([
+  'preempted',
+  'retry_pause',
+  'restart_pause',
+])
+
 function describeRestarts({ starts, history, array, group }: TaskRecord): Pick<TaskView, 'restarts'> {
   if (starts < 2 || (array ?? group) !== undefined) return {}
   const runs = (at: number): boolean => history[at]?.state === 'running'
@@ -116,7 +123,7 @@ function describeRestarts({ starts, history, array, group }: TaskRecord): Pick<T
   const placed = between.findIndex(({ state }) => state === 'placing')
   const reason = between.find(
     (one, at) =>
-      one.reason === 'preempted' ||
+      RESTART_REASONS.has(one.reason) ||
       (['fallback', 'queued'].includes(one.state) &&
         one.reason !== history[before]?.reason &&
         (placed < 0 || at < placed)),

@@ -3,6 +3,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { LIMITS, taskId, unixMs } from '../../../src/base/index.ts'
 import { buildRetryRequest } from '../../../src/node/submitter/repeated-task.ts'
 import type { Submission } from '../../../src/node/submitter/submission.ts'
+import { buildTaskView } from '../../../src/node/submitter/task-views.ts'
 import { explainTask } from '../../../src/queue/index.ts'
 import { deriveMemberTaskId } from '../../../src/task/index.ts'
 import { type Options, printed, TaskScene } from '../support/task-scene.ts'
@@ -121,6 +122,12 @@ describe('--after', () => {
     expect(await scene.finish(late)).toMatchObject({ reason: 'timed_out', starts: 0 })
     expect(() => submit('sleep 10', { after: [{ taskId: taskId('7'), anyEnd: false }] })).toThrow('7')
   })
+})
+
+it('gives the failure of the command as the reason of a retry', async () => {
+  const task = submit('fail 10', { retries: 1 })
+  await scene.finish(task)
+  expect(buildTaskView(task.task.record).restarts).toMatchObject({ count: 1, reason: 'retry_pause' })
 })
 
 describe('--array', () => {
