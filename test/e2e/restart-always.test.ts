@@ -101,7 +101,9 @@ it.runIf(hasJupyter)(
       `--sock=${socketPath}`,
       '--IdentityProvider.token=test',
     ]
-    const id = await submit('nas', '--env', `HOME=${home}`, '--', ...server)
+    // The worker has this Python, and would otherwise install all of its packages again.
+    const id = await submit('nas', '--no-environment', '--env', `HOME=${home}`, '--', ...server)
+    await untilTask(mesh.get('nas'), id, { state: 'running' })
     const cells: object[] = []
     const content = { cells, metadata: {}, nbformat: 4, nbformat_minor: 4 }
     await expect
