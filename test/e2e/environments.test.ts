@@ -102,6 +102,22 @@ describe.runIf(canRunLaptopAndDesk())('a worker that has none of the packages', 
     expect(await out('$RUN -- tiny')).toBe('tiny 2')
   })
 
+  it('gives a server the versions that it was submitted with after a reboot, without the index', async () => {
+    using index = await new PackageIndex().start()
+    const { user, out } = await openProject(index.url, 1)
+    const submit = 'populi submit --on desk --keeper nas --restart always --files'
+    const id = await out(`${submit} -- sh -c "tiny; $WAIT"`)
+    await user.until(`populi logs ${id}`, 'tiny 1')
+    await user.does(`${PIP} tiny==2`)
+    const built = index.requests
+    await mesh.desk.end('SIGTERM')
+    await mesh.desk.up()
+    await untilConnected([mesh.laptop, mesh.nas, mesh.desk])
+    await user.until(`populi logs ${id}`, 'tiny 1\ntiny 1')
+    expect(index.requests).toBe(built)
+    await user.does(`populi cancel ${id}`)
+  })
+
   it('gives two queued tasks their own versions through a keeper with the laptop off, and compares and repeats them', async () => {
     using index = await new PackageIndex().start()
     const { user, out } = await openProject(index.url, 1)
