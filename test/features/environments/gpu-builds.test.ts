@@ -16,8 +16,8 @@ const plan = (text: string, target = on('12.4'), isLinux = true) =>
 
 /**
  * The architectures of each build for Linux on x86-64. The builds are the release channel of `tools/scripts/generate_binary_build_matrix.py`
- * in pytorch/test-infra at each release up to 2.13, and those of pytorch#190355 and pytorch#190385 after it. The architectures are the
- * "CUDA Support Matrix" in PyTorch's RELEASE.md, and `TORCH_CUDA_ARCH_LIST` in its build script. PyPI's build comes first.
+ * in pytorch/test-infra at each release. The architectures are the "CUDA Support Matrix" in PyTorch's RELEASE.md, and `TORCH_CUDA_ARCH_LIST`
+ * in its build script; for CUDA 13.4 and 13.5, they are `get_cuda_arch_list` in pytorch/test-infra. PyPI's build comes first.
  */
 const OLD = '5.0 6.0 7.0 7.5 8.0 8.6 9.0'
 const NEW = '7.5 8.0 8.6 9.0 10.0 12.0'
@@ -33,8 +33,8 @@ const MATRIX: Record<string, Record<string, string>> = {
   '2.12.1': { cu130: NEW, cu126: OLD, cu132: NEW },
   '2.13.0': { cu130: NEW, cu126: OLD, cu132: NEW },
   '2.14.1': { cu130: NEW, cu126: OLD, cu132: NEW },
-  '2.15.0': { cu132: NEW, cu130: NEW },
-  '2.16.0': { cu132: NEW, cu130: NEW },
+  '2.15.0': { cu132: NEW, cu134: NEW },
+  '2.16.0': { cu132: NEW, cu134: NEW, cu135: NEW },
 }
 const CARDS = {
   'GTX 1080': '6.1',

@@ -10,7 +10,7 @@ import {
 } from '../../../base/index.ts'
 import type { CondaPackage, Installed, Package } from './installed.ts'
 
-/** The CUDA versions of PyTorch 2.x for x86-64, by x. From `generate_binary_build_matrix.py` in pytorch/test-infra, and pytorch#190385. */
+/** The CUDA versions of PyTorch 2.x for x86-64, by x. From `generate_binary_build_matrix.py` in pytorch/test-infra. */
 const TORCH_RELEASES = [
   { from: 0, to: 0, cudas: ['11.7', '11.8'] },
   { from: 1, to: 3, cudas: ['11.8', '12.1'] },
@@ -21,7 +21,8 @@ const TORCH_RELEASES = [
   { from: 9, to: 10, cudas: ['12.6', '12.8', '13.0'] },
   { from: 11, to: 11, cudas: ['12.6', '12.8', '13.0'] },
   { from: 12, to: 14, cudas: ['12.6', '13.0', '13.2'] },
-  { from: 15, to: 16, cudas: ['13.0', '13.2'] },
+  { from: 15, to: 15, cudas: ['13.2', '13.4'] },
+  { from: 16, to: 16, cudas: ['13.2', '13.4', '13.5'] },
 ] as const
 
 const [MAXWELL, VOLTA, TURING, HOPPER, BLACKWELL] = [5, 7, 7.5, 9, 10]
