@@ -67,6 +67,8 @@ export const NOTICES = {
     'environment.pixi_platforms':
       '{path} has no platform for Linux, so pixi fails on a worker; `pixi workspace platform add linux-64` adds it',
     'environment.no_gpu': 'on {node}, {packages} cannot use the GPU of this task: {cause}',
+    'secret.login_expires':
+      'your Hugging Face login expires in {left}, and a task cannot renew it; if this one may need it for longer, type `hf auth login` and submit it again',
     'task.advice': '{advice}',
   },
   changed: {

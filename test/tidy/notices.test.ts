@@ -69,6 +69,7 @@ const TESTED_BY: Partial<Record<NoticeCode, readonly [file: string, expected: st
   'queue.several': ['cli/notices', 'each have a queue'],
   'schedule.percent': ['features/schedules/commands', 'write a plain %'],
   'schedule.doubt': ['features/schedules/commands', 'a crontab needs both'],
+  'secret.login_expires': ['e2e/hub-login', 'login expires in'],
   'secret.old_copy': ['upgrade/images-and-secrets', 'attic has an older version'],
 }
 

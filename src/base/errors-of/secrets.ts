@@ -26,6 +26,12 @@ export const SECRET_ERRORS = {
     2,
     'export it, and repeat the task with `populi retry --env {name} ID`',
   ),
+  'secret.login_expired': entry(
+    'your Hugging Face login expired {age} ago, and a task cannot renew it',
+    409,
+    2,
+    'type `{command}` on this machine, and repeat the command; with `--env HF_TOKEN=` it runs without the login',
+  ),
   'secret.variables_unreadable': entry(
     'the exported variables of the task cannot be decrypted with the key of this machine',
     409,

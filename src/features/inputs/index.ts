@@ -1,7 +1,7 @@
 /** A command gets what it finds at home: ignored files, paths outside its folder, variables and logins (ADR 0144). */
 
 import { defineFeature } from '../feature.ts'
-import { markFoundInputs, planTask } from './cli/plan-task.ts'
+import { completeFoundInputs, planTask } from './cli/plan-task.ts'
 import { listRetryNotices, readLogins } from './cli/retries.ts'
 import { INPUT_LEVELS } from './core/plan.ts'
 
@@ -23,7 +23,7 @@ export const inputsFeature = defineFeature({
   ],
   load: async () => ({ create: () => ({ handlers: {} }) }),
   planInputs: planTask,
-  completeRequest: markFoundInputs,
+  completeRequest: completeFoundInputs,
   readLogins,
   listRetryNotices,
 })

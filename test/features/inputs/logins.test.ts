@@ -42,6 +42,21 @@ test.each<[string, Texts, Texts, Texts]>([
     { HF_PROFILE: 'b' },
     { HF_TOKEN: 'hf_b' },
   ],
+  [
+    'a damaged file of tokens',
+    {
+      '.cache/huggingface/stored_tokens':
+        'hf_x\n[__proto__]\n[oauth-b]\nhf_token = hf_b\nexpires_at = soon\n',
+    },
+    { HF_PROFILE: 'b' },
+    { HF_TOKEN: 'hf_b' },
+  ],
+  [
+    'settings that were written by hand',
+    { 'project/wandb/settings': '[default]\r\n# entity = old\r\nMode: offline\r\n[constructor]\nkeys = 1\n' },
+    {},
+    { WANDB_MODE: 'offline' },
+  ],
   ['a .netrc', { '.netrc': NETRC }, {}, { WANDB_API_KEY: 'public' }],
   ['a .netrc of other hosts', { '.netrc': NETRC.replace('api.wandb', 'other') }, {}, {}],
   [

@@ -3,7 +3,8 @@
 import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
-import { ACCELERATE_VARIABLES, LIMITS, tryOrUndefined } from '../../../base/index.ts'
+import { type IIniObjectSection, parse } from 'js-ini'
+import { ACCELERATE_VARIABLES, LIMITS, SECOND_MS, tryOrUndefined } from '../../../base/index.ts'
 import { onOffKind } from '../../../base/values/index.ts'
 import type { CliIo } from '../../../cli/index.ts'
 import { readForeignText } from '../../../node/text-files/index.ts'
@@ -35,9 +36,7 @@ const ACCELERATE_SECTIONS = [
 /** Opens no file. */
 export function findLogins(shell: Shell): Login[] {
   const { env } = shell
-  const hub = locate(shell, env['HF_HOME'] || join(env['XDG_CACHE_HOME'] || '~/.cache', 'huggingface'))
-  const token = locate(shell, env['HF_TOKEN_PATH'] || join(hub, 'token'))
-  const profiles = join(dirname(token), 'stored_tokens')
+  const { hub, token, stored } = locateHubFiles(shell)
   const accelerate = join(hub, 'accelerate/default_config.yaml')
   const netrc = (env['NETRC'] ? [env['NETRC']] : ['~/.netrc', '~/_netrc']).map((path) => locate(shell, path))
   const root = locate(shell, env['WANDB_DIR'] || '.')
@@ -47,10 +46,10 @@ export function findLogins(shell: Shell): Login[] {
   ]
   const ifFound = (files: readonly string[], login: Login): Login[] => (files.some(existsSync) ? [login] : [])
   return [
-    ...ifFound([env['HF_PROFILE'] ? profiles : token], {
+    ...ifFound([env['HF_PROFILE'] ? stored : token], {
       name: 'Hugging Face login',
       packages: LOGIN_PACKAGES.hub,
-      read: () => readHubToken(shell, token, profiles),
+      read: () => withoutEmpty({ HF_TOKEN: readHubLogin(shell).token }),
     }),
     ...ifFound(netrc, {
       name: 'W&B login',
@@ -85,29 +84,54 @@ const readText = (path: string): string =>
 const withoutEmpty = (all: Readonly<Record<string, string | undefined>>): Variables =>
   Object.fromEntries(Object.entries(all).flatMap(([name, value]) => (value ? [[name, value]] : [])))
 
-function readIniSection(path: string, section: string): Variables {
-  const text =
-    readText(path)
-      .split(/^\[/m)
-      .find((part) => part.startsWith(`${section}]`)) ?? ''
-  return Object.fromEntries(
-    Array.from(text.matchAll(/^(\w+)[ \t]*[=:](.*)$/gm), ([, key = '', value = '']) => [
-      key.toLowerCase(),
-      value.trim(),
-    ]),
-  )
+/** The sections of a file for Python's `configparser`, which takes both delimiters, and keys in any case. */
+function readIniSections(path: string): ReadonlyMap<string, Variables> {
+  const text = readText(path)
+  const keyMergeStrategy = (section: IIniObjectSection, key: string, value: string): void => {
+    // For a section named `constructor`, js-ini passes `Object` itself, and a cloned project must not change that.
+    if (Object.getPrototypeOf(section) === null) section[key.toLowerCase()] = value
+  }
+  const sections = new Map<string, Variables>()
+  for (const delimiter of [':', '=']) {
+    // The errors of js-ini quote their line, which may have a token.
+    const options = { delimiter, keyMergeStrategy, nothrow: true, protoSymbol: true, autoTyping: false }
+    for (const [name, fields] of Object.entries(parse(text, options)))
+      sections.set(name, { ...sections.get(name), ...(fields as Variables) })
+  }
+  return sections
 }
 
-function readHubToken({ env }: Shell, token: string, profiles: string): Variables {
-  const text = env['HF_PROFILE']
-    ? readIniSection(profiles, `oauth-${env['HF_PROFILE']}`)['hf_token']
-    : env['HF_TOKEN'] || env['HUGGING_FACE_HUB_TOKEN'] || readText(token)
-  return withoutEmpty({ HF_TOKEN: text?.replace(/[\r\n]/g, '').trim() })
+function locateHubFiles(shell: Shell): { hub: string; token: string; stored: string } {
+  const { env } = shell
+  const hub = locate(shell, env['HF_HOME'] || join(env['XDG_CACHE_HOME'] || '~/.cache', 'huggingface'))
+  const token = locate(shell, env['HF_TOKEN_PATH'] || join(hub, 'token'))
+  return { hub, token, stored: join(dirname(token), 'stored_tokens') }
+}
+
+export interface HubLogin {
+  readonly token: string | undefined
+  /** Only for a browser login in the files. huggingface_hub renews no token of the shell, so that one ends as it does here. */
+  readonly expiry?: { readonly atUnixMs: number; readonly isRenewable: boolean }
+}
+
+/** The refresh token stays here. The Hub may replace it at each use, so a worker that used it could log out this machine. */
+export function readHubLogin(shell: Shell): HubLogin {
+  const { HF_PROFILE: profile, HF_TOKEN, HUGGING_FACE_HUB_TOKEN } = shell.env
+  const clean = (text: string | undefined): string | undefined => text?.replace(/[\r\n]/g, '').trim()
+  const ofShell = clean(HF_TOKEN || HUGGING_FACE_HUB_TOKEN)
+  if (ofShell && !profile) return { token: ofShell }
+  const files = locateHubFiles(shell)
+  const sections = readIniSections(files.stored)
+  const token = profile ? sections.get(`oauth-${profile}`)?.['hf_token'] : clean(readText(files.token))
+  const fields = token ? sections.values().find((one) => one['hf_token'] === token) : undefined
+  const atUnixMs = Number(fields?.['expires_at'] || Number.NaN) * SECOND_MS
+  if (!Number.isSafeInteger(atUnixMs)) return { token }
+  return { token, expiry: { atUnixMs, isRenewable: fields?.['refresh_token'] !== undefined } }
 }
 
 /** @param files a later one overrides an earlier one, and the shell overrides all. `wandb offline` writes that of the project. */
 function readWandbSettings({ env }: Shell, files: readonly string[]): Variables {
-  const all: Variables = Object.assign({}, ...files.map((path) => readIniSection(path, 'default')))
+  const all: Variables = Object.assign({}, ...files.map((path) => readIniSections(path).get('default')))
   const toVariable = (key: string, name = `WANDB_${key.toUpperCase()}`) => [
     name,
     all[key] && (env[name] || all[key]),

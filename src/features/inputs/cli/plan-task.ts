@@ -39,6 +39,7 @@ import {
 import { findPlanHint, isAccountedFor, listPlanNotices, renderPlan } from '../core/render.ts'
 import { classifyVariable } from '../core/variables.ts'
 import { StoredAnswers } from './answers.ts'
+import { checkHubExpiry } from './hub-expiry.ts'
 import type { Login } from './logins.ts'
 import { checkProjectFile } from './project-file.ts'
 
@@ -64,12 +65,13 @@ interface Plan {
   readonly rows: readonly InputRow[]
 }
 
-/** Keeps what the plan has added from untrusted workers, also if a retry names one. */
-export async function markFoundInputs(
-  _: Cli,
+export async function completeFoundInputs(
+  cli: Cli,
   { found }: TaskFlags,
   request: RunRequest,
 ): Promise<RunRequest> {
+  await cli.notices.print(await checkHubExpiry(cli.io, request))
+  // What the plan has added stays away from untrusted workers, also if a retry names one.
   return found?.isPrivate ? { ...request, demand: { ...request.demand, trustedOnly: true } } : request
 }
 
@@ -341,6 +343,7 @@ function applyPlan({ flags, request, facts, rows }: Plan): TaskFlags {
     ...(needsOwnPath && flags.samePath === undefined && { samePath: true }),
     found,
     exported: values(pick('variable')),
-    logins: Object.assign({}, ...logins.map((one) => one.read()), values(pick('secret'))),
+    // A login follows its library's order of sources, in which `HF_PROFILE` overrides an exported token.
+    logins: Object.assign(values(pick('secret')), ...logins.map((one) => one.read())),
   }
 }

@@ -11,15 +11,29 @@ import { listTravellingPaths, planInputs } from '../core/plan.ts'
 import { formatPath } from '../core/render.ts'
 import { classifyVariable } from '../core/variables.ts'
 import { StoredAnswers } from './answers.ts'
+import { checkHubExpiry, refuseExpiredLogin } from './hub-expiry.ts'
 import { readLevelVariable } from './plan-task.ts'
 
-export const readLogins: NonNullable<CliFeature['readLogins']> = async (io) =>
-  Object.assign({}, ...(await import('./logins.ts')).findLogins(io).map((login) => login.read()))
+export const readLogins: NonNullable<CliFeature['readLogins']> = async (io) => {
+  const { findLogins, readHubLogin } = await import('./logins.ts')
+  const all = Object.assign({}, ...findLogins(io).map((login) => login.read()))
+  const hub = readHubLogin(io)
+  if (hub.expiry === undefined) return all
+  return {
+    ...all,
+    // A retry reads only the secrets of its task, so an expired token stops no task without it.
+    get HF_TOKEN() {
+      refuseExpiredLogin(io, hub)
+      return hub.token
+    },
+  }
+}
 
 /** A retry has the plan of the first submission. The user may have changed a path or a variable since, in order to fix the task. */
 export const listRetryNotices: NonNullable<CliFeature['listRetryNotices']> = async (cli, task) => [
   ...(await listNewPaths(cli, task).catch(() => [])),
   ...(await listOtherVariables(cli, task)),
+  ...(await checkHubExpiry(cli.io, task).catch(() => [])),
 ]
 
 async function listNewPaths(cli: Cli, { folder, argv, restartsAlways }: TaskView): Promise<Notice[]> {
