@@ -33,8 +33,12 @@ export const readLogins: NonNullable<CliFeature['readLogins']> = async (io) => {
 export const listRetryNotices: NonNullable<CliFeature['listRetryNotices']> = async (cli, task) => [
   ...(await listNewPaths(cli, task).catch(() => [])),
   ...(await listOtherVariables(cli, task)),
-  ...(await checkHubExpiry(cli.io, task).catch(() => [])),
+  ...(await listLoginNotices(cli, task).catch(() => [])),
 ]
+
+/** Only the details of a task have its timeout. */
+const listLoginNotices = async (cli: Cli, { secrets, taskId }: TaskView): Promise<Notice[]> =>
+  secrets === undefined ? [] : checkHubExpiry(cli.io, await cli.client.task(taskId))
 
 async function listNewPaths(cli: Cli, { folder, argv, restartsAlways }: TaskView): Promise<Notice[]> {
   const stored = new StoredAnswers(cli.dataDir)
