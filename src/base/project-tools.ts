@@ -86,7 +86,20 @@ export const PROJECT_TOOLS = {
   sshConfig: '/etc/ssh/ssh_config',
 } as const
 
-const APPARMOR_COMMAND = `echo 'abi <abi/4.0>, profile bwrap /usr/bin/bwrap flags=(unconfined) { userns, }' | sudo tee /etc/apparmor.d/bwrap && sudo apparmor_parser -r /etc/apparmor.d/bwrap`
+const APPARMOR_PROFILE = '/etc/apparmor.d/bwrap-userns-restrict'
+
+/** Enables Ubuntu's own profile, under which bubblewrap has capabilities in its user namespace, and the programs that it starts have none. */
+const APPARMOR_COMMAND = [
+  'apt install apparmor-profiles',
+  `install -m 644 /usr/share/apparmor/extra-profiles/bwrap-userns-restrict ${APPARMOR_PROFILE}`,
+  // Ubuntu 24.04 lacks this flag of AppArmor 4.0.2. Without it, a program cannot save a file that it has opened with `O_TMPFILE`.
+  `sed -i 's/disconnected)/disconnected,mediate_deleted)/' ${APPARMOR_PROFILE}`,
+  // Earlier versions advised this unconfined profile. It has the same name, so it could win at the next boot.
+  'rm -f /etc/apparmor.d/bwrap',
+  `apparmor_parser -r ${APPARMOR_PROFILE}`,
+]
+  .map((step) => `sudo ${step}`)
+  .join(' && ')
 
 export const BUBBLEWRAP_HINTS = {
   install: 'install it, such as with `sudo apt install bubblewrap`',

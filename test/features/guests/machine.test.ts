@@ -1,10 +1,12 @@
 /** The parts that read this machine. None of these tests needs bubblewrap. */
 
+import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
-import { chmodSync } from 'node:fs'
+import { chmodSync, readdirSync, readFileSync } from 'node:fs'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { LIMITS } from '../../../src/base/index.ts'
 import { GuestCallerDetector } from '../../../src/features/guests/node/callers.ts'
 import { completeSandboxMounts, createNvidiaDevices } from '../../../src/features/guests/node/launch-plan.ts'
 import { findPathWithSecrets } from '../../../src/features/guests/node/machine-view.ts'
@@ -84,6 +86,29 @@ test('a bubblewrap that the machine refuses is an obstacle', async () => {
     hint: expect.stringContaining('sudo apparmor_parser'),
   })
 })
+
+test.each(['attach_disconnected', 'attach_disconnected,mediate_deleted'])(
+  "the advice for AppArmor replaces an unconfined profile by Ubuntu's with the flags %s, and fits a node's record",
+  async (flags) => {
+    const { cause = '', hint = '' } = (await sandboxWith('printf %0999d 0 >&2; exit 1').trial()) ?? {}
+    expect(`${cause}; ${hint}`.length).toBeLessThanOrEqual(LIMITS.mountBlockerCharsMax)
+    const root = temporaryFolder()
+    const profiles = (some: string) => `profile bwrap flags=(${some}) {}\nprofile child flags=(${some}) {}\n`
+    write(root, {
+      'etc/apparmor.d/bwrap': 'unconfined',
+      'usr/share/apparmor/extra-profiles/bwrap-userns-restrict': profiles(flags),
+    })
+    // This `sudo` moves every path into the folder, and neither installs nor loads anything.
+    const sudo = `sudo() { case $1 in apt | apparmor_parser) echo "$@" ;; *) "\${@/#\\//./}" ;; esac; }`
+    const type = () => execFileSync('bash', ['-c', `${sudo}; ${hint.split('`')[1]}`], { cwd: root })
+    type()
+    expect(String(type())).toMatch(/apparmor_parser -r \/etc\/apparmor.d\/bwrap-userns-restrict\n$/)
+    expect(readdirSync(join(root, 'etc/apparmor.d'))).toEqual(['bwrap-userns-restrict'])
+    expect(readFileSync(join(root, 'etc/apparmor.d/bwrap-userns-restrict'), 'utf8')).toBe(
+      profiles('attach_disconnected,mediate_deleted'),
+    )
+  },
+)
 
 test('no value of a variable is an argument, named paths are read-only, and an old bubblewrap gets no new option', () => {
   const data = temporaryFolder()
