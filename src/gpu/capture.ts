@@ -58,7 +58,7 @@ const DEVICE_FILES: readonly Wanted[] = [
 const CLIENT_LINE = /^drm-(driver|pdev|client-id|(engine|cycles|memory|total|shared|resident)-[\w-]+):/
 /** Program names that are not anonymized, because they describe the desktop and reveal nothing personal. */
 const PUBLIC_PROGRAMS =
-  /^(Xorg|Xwayland|gnome-shell|kwin_wayland|kwin_x11|plasmashell|sway|Hyprland|gamescope|systemd|systemd-logind|ollama|llama-server|python[\d.]*)$/
+  /^(Xorg|Xwayland|gnome-shell|kwin_wayland|kwin_x11|plasmashell|sway|Hyprland|gamescope|systemd|systemd-logind|nvidia-cuda-mps-server|ollama|llama-server|python[\d.]*)$/
 
 /** Takes an anonymized snapshot of this machine's GPU data. Works without a running node, and never rejects. */
 export async function captureGpus(settings: {

@@ -16,6 +16,8 @@ const processSchema = z.strictObject({
   usedBytes: gpuCountSchema.optional(),
   /** Name of the program, without folder and arguments. */
   name: gpuTextSchema.optional(),
+  /** It only works for other listed processes, so it is no user of the GPU: an MPS server whose clients are known. */
+  isProxy: z.literal(true).optional(),
 })
 
 const processes = buildFactSchema(z.array(processSchema).max(LIMITS.gpuProcessesMax).readonly())
@@ -113,6 +115,9 @@ export type DriverSample = Readonly<z.output<typeof driverSampleSchema>>
 export type SampledGpu = Readonly<z.output<typeof deviceSchema>>
 export type MigInstance = Readonly<z.output<typeof instanceSchema>>
 export type DeviceProcess = Readonly<z.output<typeof processSchema>>
+
+/** The server of NVIDIA's Multi-Process Service. It stays on the GPU after its last client has ended. */
+export const isMpsServer = ({ name }: DeviceProcess): boolean => name?.startsWith('nvidia-cuda-mps') === true
 
 /** A placeholder device whose facts are all missing for the same reason. */
 export function buildDeviceWithoutFacts(index: number, all: MissingFact): SampledGpu {

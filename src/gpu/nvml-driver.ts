@@ -28,7 +28,7 @@ import type { Fact } from './fact.ts'
 import { NVML_ERROR, NVML_SUCCESS } from './nvml-codes.ts'
 import { XidEventCollector } from './nvml-events.ts'
 import { type NvmlFunction, type NvmlLibrary, openNvml } from './nvml-library.ts'
-import { queryDeviceProcesses } from './nvml-processes.ts'
+import { queryComputeProcesses, queryDeviceProcesses } from './nvml-processes.ts'
 import {
   type DeviceHandle,
   formatNvmlError,
@@ -222,7 +222,7 @@ function inspect(
   return {
     index,
     memory: queryDeviceMemory(library, handle),
-    processes: queryDeviceProcesses(library, 'nvmlDeviceGetComputeRunningProcesses', handle),
+    processes: queryComputeProcesses(library, handle),
     graphics: queryDeviceProcesses(library, 'nvmlDeviceGetGraphicsRunningProcesses', handle),
     mig: migOf(library, handle),
     xids: known.xids,
@@ -255,7 +255,7 @@ function migOf(library: NvmlLibrary, device: DeviceHandle): SampledGpu['mig'] {
         name: queryNvmlText(library, 'nvmlDeviceGetName', instance),
         number: queryNvmlNumber(library, 'nvmlDeviceGetGpuInstanceId', instance),
         memory: queryDeviceMemory(library, instance),
-        processes: queryDeviceProcesses(library, 'nvmlDeviceGetComputeRunningProcesses', instance),
+        processes: queryComputeProcesses(library, instance),
       },
     ]
   })

@@ -21,6 +21,7 @@ const GENERATIONS: Readonly<Record<string, readonly string[]>> = {
   nvmlDeviceGetNvLinkRemotePciInfo: ['_v2'],
   nvmlDeviceGetComputeRunningProcesses: ['_v3', '_v2', ''],
   nvmlDeviceGetGraphicsRunningProcesses: ['_v3', '_v2', ''],
+  nvmlDeviceGetMPSComputeRunningProcesses: ['_v3', '_v2', ''],
   nvmlEventSetWait: ['_v2', ''],
 }
 

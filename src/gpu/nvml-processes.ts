@@ -1,6 +1,6 @@
 /** Lists the processes on an NVIDIA GPU. Drivers use three different entry layouts, and `nvml.h` does not document all of them. */
 import { assert, LIMITS } from '../base/index.ts'
-import type { DeviceProcess, SampledGpu } from './driver-sample.ts'
+import { type DeviceProcess, isMpsServer, type SampledGpu } from './driver-sample.ts'
 import type { NvmlLibrary } from './nvml-library.ts'
 import { type DeviceHandle, queryNvml, queryNvmlText, truncateGpuText } from './nvml-query.ts'
 
@@ -16,9 +16,20 @@ const UNTOUCHED = 0xa5
 /** `NVML_VALUE_NOT_AVAILABLE` */
 const NOT_AVAILABLE = 0xffff_ffff_ffff_ffffn
 
+/** Includes the clients of an MPS server. If the driver does not list them, the server stands for them. */
+export function queryComputeProcesses(library: NvmlLibrary, device: DeviceHandle): SampledGpu['processes'] {
+  const listed = queryDeviceProcesses(library, 'nvmlDeviceGetComputeRunningProcesses', device)
+  if ('missing' in listed || !listed.value.some(isMpsServer)) return listed
+  const clients = queryDeviceProcesses(library, 'nvmlDeviceGetMPSComputeRunningProcesses', device)
+  if ('missing' in clients) return listed
+  const own = listed.value.map((one) => (isMpsServer(one) ? { ...one, isProxy: true as const } : one))
+  const byPid = new Map([...clients.value, ...own].map((one) => [one.pid, one]))
+  return { value: [...byPid.values()].slice(0, LIMITS.gpuProcessesMax) }
+}
+
 export function queryDeviceProcesses(
   library: NvmlLibrary,
-  name: 'nvmlDeviceGetComputeRunningProcesses' | 'nvmlDeviceGetGraphicsRunningProcesses',
+  name: `nvmlDeviceGet${'Compute' | 'Graphics' | 'MPSCompute'}RunningProcesses`,
   device: DeviceHandle,
 ): SampledGpu['processes'] {
   // Large enough for every version, and filled with a pattern that shows which bytes were written.

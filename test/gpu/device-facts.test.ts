@@ -33,6 +33,29 @@ class Driver {
 const part = (index: number, uuid: string): string => `mig ${index} ${uuid} 1000 10 MIG 1g.5gb`
 
 describe.skipIf(compiler === undefined)('a device of the driver', () => {
+  it('has the clients of an MPS server, which stands for them only if the driver lists none', () => {
+    const fake = FakeDriver.build()
+    const driver = new Driver(fake)
+    const lines = [
+      'process 0 7 30',
+      'name 7 nvidia-cuda-mps-server',
+      'mps 0 8 500',
+      'mps 0 9 600',
+      'process 0 9 600',
+    ]
+    const server = { pid: 7, usedBytes: 30, name: 'nvidia-cuda-mps-server' }
+    fake.set(lines)
+    expect(driver.devices()[0]?.processes).toEqual({
+      value: [
+        { pid: 8, usedBytes: 500 },
+        { pid: 9, usedBytes: 600 },
+        { ...server, isProxy: true },
+      ],
+    })
+    fake.set([...lines, 'fail nvmlDeviceGetMPSComputeRunningProcesses 3'])
+    expect(driver.devices()[0]?.processes).toEqual({ value: [server, { pid: 9, usedBytes: 600 }] })
+  })
+
   it('has the CUDA version of its driver, and a compute capability of its own', () => {
     const fake = FakeDriver.build()
     const driver = new Driver(fake)

@@ -7,8 +7,8 @@
  * One proof costs one probe of a few milliseconds, and nothing on a machine without a driver. While the driver is known to be
  * unresponsive, proofs fail at once instead of waiting for it.
  *
- * Two things are not proven here: memory that the driver charges to no process, and processes behind NVIDIA's MPS, which are listed
- * under the name of the MPS server. In a pid namespace of its own the node proves nothing, because the driver's pids are not those
+ * Two things are not proven here: memory that the driver charges to no process, and the clients of NVIDIA's MPS on a card before
+ * Volta, for which the driver lists only the server. In a pid namespace of its own the node proves nothing, because the driver's pids are not those
  * of the namespace.
  *
  * A missing card (`known-cards.ts`) is withheld too, which makes it a problem and an event.

@@ -85,7 +85,7 @@ export class GpuUseJudge {
     if (before === undefined || (gpu.computing === undefined && !hasMemory)) return true
     before.unlistedMib = Math.min(before.unlistedMib, unlistedMibOf(gpu))
     if (hasMemory && unlistedMibOf(gpu) - before.unlistedMib >= CONTEXT_MIB_MIN) return true
-    const pids = listProcessesOnGpu(gpu).map(({ pid }) => pid)
+    const pids = listProcessesOnGpu(gpu).flatMap(({ pid, isProxy }) => (isProxy ? [] : pid))
     if (pids.some((pid) => whose(pid) === 'own')) return true
     const drawing = (gpu.drawing ?? []).map(({ pid }) => pid)
     const unknown = pids.filter((pid) => whose(pid) === undefined)

@@ -37,6 +37,7 @@ function kindOf(
   { drawing = [], idleDrawing = [] }: Gpu,
   rules: GpuProcessRules,
 ): UserKind {
+  if (process.isProxy) return 'ignored'
   const owner = rules.ownerOf(process.pid)
   if (owner !== 'foreign') return owner
   if (rules.isModelServer(process)) return 'server'

@@ -3,7 +3,7 @@
  * by uuid, which is stable across restarts and slot changes.
  */
 import { type GpuKind, LIMITS, MiB } from '../../base/index.ts'
-import type { DeviceProcess, SampledGpu } from '../../gpu/index.ts'
+import { type DeviceProcess, isMpsServer, type SampledGpu } from '../../gpu/index.ts'
 import type { GpuWithholdReason, ReadyDriverSample } from './device-findings.ts'
 
 export interface Gpu {
@@ -53,8 +53,7 @@ export const isProhibited = ({ facts }: Gpu): boolean =>
 
 /** Whether CUDA refuses a second process. With NVIDIA's MPS, which recommends that mode, its server is the one process for all. */
 export const isExclusive = ({ facts, computing = [] }: Gpu): boolean =>
-  (factValueOrUndefined(facts.computeMode) ?? 'default') !== 'default' &&
-  !computing.some(({ name }) => name?.startsWith('nvidia-cuda-mps'))
+  (factValueOrUndefined(facts.computeMode) ?? 'default') !== 'default' && !computing.some(isMpsServer)
 
 /** Whether a value of `gpu.lend` names the GPU, or the GPU of which it is a part. */
 export const isNamedBy = ({ uuid, device, kind, facts }: Gpu, name: string): boolean =>

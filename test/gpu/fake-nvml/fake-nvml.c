@@ -9,6 +9,7 @@
  *   link INDEX LINK END           an NVLink of the device, to a PCI address or to `switch`
  *   process INDEX PID USED        a compute process on the device or part INDEX
  *   graphics INDEX PID USED       a process that draws with it
+ *   mps INDEX PID USED            a client of an MPS server, which only the list of those has
  *   name PID COMMAND LINE         of a process
  *   xid NUMBER INDEX CODE         a critical error; NUMBER rises, for each is told once
  *   fail FUNCTION CODE [INDEX]    FUNCTION returns CODE, for every device or for one
@@ -626,7 +627,9 @@ int nvmlEventSetWait_v2(void *set, u64 *event, unsigned timeout) {
 static int list(const char *function, const struct seen *handle, unsigned *count, unsigned char *entries, unsigned entry_bytes) {
   const struct device *device;
   int code = enter_device(function, handle, &device);
-  const char *verb = strcmp(function, "nvmlDeviceGetGraphicsRunningProcesses") == 0 ? "graphics" : "process";
+  const char *verb = strcmp(function, "nvmlDeviceGetGraphicsRunningProcesses") == 0     ? "graphics"
+                     : strcmp(function, "nvmlDeviceGetMPSComputeRunningProcesses") == 0 ? "mps"
+                                                                                        : "process";
   unsigned room = *count, found = 0;
   const unsigned none = 0xffffffff;
   if (code != SUCCESS) return code;
@@ -657,6 +660,9 @@ static int list(const char *function, const struct seen *handle, unsigned *count
   }                                                                                                                           \
   int nvmlDeviceGetGraphicsRunningProcesses##suffix(const struct seen *handle, unsigned *count, unsigned char *entries) {     \
     return list("nvmlDeviceGetGraphicsRunningProcesses", handle, count, entries, entry_bytes);                                \
+  }                                                                                                                           \
+  int nvmlDeviceGetMPSComputeRunningProcesses##suffix(const struct seen *handle, unsigned *count, unsigned char *entries) {   \
+    return list("nvmlDeviceGetMPSComputeRunningProcesses", handle, count, entries, entry_bytes);                              \
   }
 
 LISTS(, 16)
@@ -681,7 +687,7 @@ int cuInit(unsigned flags) { return flags != 0 ? 1 : cuda("cuInit"); }
 int cuDeviceGet(int *device, int ordinal) {
   char visible[1024];
   const char *given = getenv("CUDA_VISIBLE_DEVICES"), *name;
-  snprintf(visible, sizeof visible, "%s", given == NULL ? "" : given);
+  snprintf(visible, sizeof visible, "%s", given == NULL ? "0" : given);
   for (name = strtok(visible, ","); name != NULL && ordinal > 0; ordinal--) name = strtok(NULL, ",");
   if (name == NULL) return 101;
   *device = atoi(name);

@@ -41,6 +41,7 @@ describe('the verdict on one GPU', () => {
     ['nothing is on it', [{}]],
     ['a desktop draws', [{ ...DESKTOP, ...load(6) }]],
     ['a desktop plays a video later', [DESKTOP, { graphics: { value: [process(8, 0)] }, ...load(40) }]],
+    ['only an MPS server is on it', [{ processes: { value: [{ ...process(UNKNOWN, 30), isProxy: true }] } }]],
     ['only another task computes', [{}, { ...computing(OTHER), ...load(100) }]],
     ['no processes are listed, and nothing changes', [{ processes: UNSUPPORTED, ...load(0) }]],
   ])('is unused if %s', (_, states) => expect(judge(states)).toBe('gpu_unused'))
