@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { LIMITS, type Logger, toCodedError, validateDecoded } from '../base/index.ts'
-import { NODE_FLAGS } from '../os/index.ts'
+import { listLoadedLibraries, NODE_FLAGS } from '../os/index.ts'
 import type { DriverLibraries } from './cuda-driver.ts'
 import { type DriverSample, driverSampleSchema } from './driver-sample.ts'
 import type { NvmlPaths } from './nvml-driver.ts'
@@ -58,6 +58,10 @@ export class ProbeProcess {
     clearTimeout(overdue)
     this.answer = undefined
     return sample
+  }
+
+  listLibraries(): readonly string[] {
+    return this.child.pid === undefined ? [] : listLoadedLibraries(this.child.pid)
   }
 
   /** Kills and unrefs the probe, so that the node can exit even if the probe is stuck in the kernel. */

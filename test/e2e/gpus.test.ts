@@ -232,6 +232,7 @@ describe.skipIf(compiler === undefined)('2 real nodes with GPUs', () => {
     // The open library is not initialised again, so it goes on working.
     const { uuid, totalBytes, usedBytes, name } = DEVICES[1]
     fake.write([`device ${uuid} ${totalBytes} ${usedBytes} ${name}`, 'fail nvmlInit 18'])
+    fake.replaceLibrary()
     const desk = mesh.get('desk')
     const id = (await desk.cli(['submit', '--gpus', '1', '--on', 'attic', '--', 'true'])).trim()
     await expect.poll(gpusOfAttic).toMatchObject([{ state: 'withheld', reason: 'gpu_driver_updated' }])

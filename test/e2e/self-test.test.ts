@@ -106,6 +106,7 @@ describe.skipIf(compiler === undefined)('2 real nodes, one with 2 GPUs', () => {
 
   it('names a driver update that the node has not noticed yet', async () => {
     fake.set(['fail nvmlInit 18'])
+    fake.replaceLibrary()
     expect((await test(['desk'], 'laptop')).failures[0]).toMatch(/driver of the node was updated.*restart/)
   })
 

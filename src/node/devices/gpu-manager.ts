@@ -81,7 +81,7 @@ interface GpusInit extends Omit<GpuProcessRules, 'isModelServer'> {
   readonly lent?: readonly string[]
   /** Probes the drivers. Settles when `observe` has received the results, or on a timeout. */
   readonly renew: () => Promise<void>
-  readonly cuda?: Pick<CudaCheck, 'failure' | 'check' | 'checkIfDue'>
+  readonly cuda?: Pick<CudaCheck, 'failure' | 'checkForTask' | 'checkIfDue' | 'forget'>
   readonly quarantineMs: number
   /** How long a task may keep a GPU that the owner's programs also use; `undefined`: until it finishes. */
   readonly yieldAfterMs: number | undefined
@@ -176,6 +176,7 @@ export class GpuManager implements TaskGpuAllocator {
       )
       this.hours.observe(this.probed[kind], clock.now())
       this.lastXids.observe(sample.devices)
+      if (sample.devices.some(({ xids }) => factValueOrUndefined(xids)?.length)) this.cuda?.forget()
       if (this.health.observe(sample.devices, clock.wall())) this.save()
     } else if (sample.state !== 'silent') this.probed[kind] = []
     this.found = this.forTasks()
@@ -208,7 +209,7 @@ export class GpuManager implements TaskGpuAllocator {
   renewFor({ resources }: OfferRecord): Promise<void> | undefined {
     const isReady = Object.values(this.samples).some(({ state }) => state === 'ready')
     return (resources?.gpus ?? 0) > 0 && isReady
-      ? this.init.renew().then(() => this.cuda?.check())
+      ? this.init.renew().then(() => this.cuda?.checkForTask())
       : undefined
   }
 

@@ -100,6 +100,12 @@ export class FakeDriver {
     renameSync(next, this.scenario)
   }
 
+  /** Puts a new file in the library's place, as an update of the driver does. */
+  replaceLibrary(): void {
+    writeFileSync(`${this.library}.next`, readFileSync(this.library))
+    renameSync(`${this.library}.next`, this.library)
+  }
+
   /** How often a function was called, by its name without `_v2`, `_v3`. */
   callsOf(name: string): number {
     try {

@@ -2,7 +2,7 @@
  * What a machine offers of its GPUs after each poll, with leases, the owner's programs and quarantine, in virtual time.
  */
 
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { type LeaseId, nodeId, type PeerId, type Resources, silentLogger } from '../../../src/base/index.ts'
 import type { ProcessOwner } from '../../../src/exec/index.ts'
 import type { CudaFailure, SampledGpu } from '../../../src/gpu/index.ts'
@@ -38,7 +38,8 @@ class Machine {
   hasNvidia = true
   readonly cuda = {
     failure: undefined as CudaFailure | undefined,
-    check: async () => undefined,
+    checkForTask: async () => undefined,
+    forget: vi.fn(),
     checkIfDue: async () => undefined,
   }
   changes = 0
@@ -685,6 +686,25 @@ it.each(['gpu_cuda_failed', 'gpu_driver_updated'] as const)(
     expect(machine.events).toMatchObject([{ type: 'gpu:withheld' }, { type: 'gpu:released' }])
   },
 )
+
+it('CUDA is tested again after any critical error', () => {
+  const machine = new Machine()
+  machine.sample({})
+  expect(machine.cuda.forget).not.toHaveBeenCalled()
+  machine.sample({ xids: { value: [31] } })
+  expect(machine.cuda.forget).toHaveBeenCalled()
+})
+
+it('an MPS server keeps no task from its GPU, but a client of the owner does', () => {
+  const machine = new Machine()
+  const server = { ...process(77, 30, 'nvidia-cuda-mps-server'), isProxy: true } as const
+  const computeMode = { value: 'exclusive' } as const
+  machine.sample(
+    { computeMode, processes: { value: [server] } },
+    { computeMode, processes: { value: [server, process(78, 10, 'python3')] } },
+  )
+  expect(machine.offers).toEqual(['free', 'foreign gpu_foreign_use 78 python3'])
+})
 
 describe('a container whose driver reports the pids of the host (nvidia-docker, issue 1483)', () => {
   const shared = { gpus: 1, min_vram_mib: 4000, share_gpu: true }
