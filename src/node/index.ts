@@ -149,4 +149,4 @@ export {
 export { Worker } from './worker/worker.ts'
 export type { WorkerAttempt } from './worker/worker-attempt.ts'
 export type { Executor, TaskGpuAllocator } from './worker/worker-context.ts'
-export { renumberRocmDevices } from './worker/worker-context.ts'
+export { renumberCudaDevices, renumberRocmDevices } from './worker/worker-context.ts'

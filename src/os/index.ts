@@ -32,7 +32,7 @@ export {
   readDefaultRouteInterfaces,
 } from './linux/network.ts'
 export { findPhysicalCards, type NetworkCard } from './linux/network-cards.ts'
-export { findNvidiaDeviceNodes } from './linux/nvidia-nodes.ts'
+export { findNvidiaDeviceNodes, findOtherNvidiaCards } from './linux/nvidia-nodes.ts'
 export {
   filesOpenForWriting,
   isOpenFileInFolder,

@@ -53,5 +53,5 @@ export function explainUnusedGpu(
     return `${name} is a build for CUDA ${needed}, and the driver runs at most CUDA ${cuda}. Update the driver, or install a build for CUDA ${supported}`
   const cause = CAUSES.find(({ loaded, forGpu }) => has(loaded) && !has(forGpu))?.text
   if (cause !== undefined || !hasTorch) return cause
-  return 'its torch is a build for CUDA, so check that the program selects the device `cuda`, and not only `mps` or `cpu`'
+  return 'its torch is a build for CUDA, so check that the program selects the device `cuda`, and not only `mps` or `cpu`, and does not set `CUDA_VISIBLE_DEVICES`'
 }

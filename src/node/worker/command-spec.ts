@@ -15,7 +15,7 @@ import {
 } from './execution-spec.ts'
 import { SHARED_GPU_ENV } from './gpu-memory.ts'
 import type { StepOutput } from './steps/step.ts'
-import { renumberRocmDevices, type WorkerContext } from './worker-context.ts'
+import { renumberCudaDevices, renumberRocmDevices, type WorkerContext } from './worker-context.ts'
 
 /** The running task that the command is to run inside, if any. */
 export function findEnclosingTask(
@@ -70,7 +70,10 @@ export function assembleCommand(
     owner.resources?.paths,
     context.config.paths,
   )
-  const devices = selectDevices(context, owner, command.env)
+  const selected = selectDevices(context, owner, command.env)
+  const devices = outputs.some((one) => one.hidesOtherCards?.())
+    ? renumberCudaDevices(selected, context.devices.uuidsOf?.(executionIdOf(owner)) ?? [])
+    : selected
   const given = Object.assign({}, ...outputs.map((one) => one.env), devices)
   const own = outputs
     .flatMap(({ mounts = [] }) => mounts)

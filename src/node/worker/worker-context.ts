@@ -108,6 +108,21 @@ export interface TaskGpuAllocator {
   deviceFilesOf?(execution: ExecutionId): readonly DeviceFile[]
 }
 
+/**
+ * CUDA numbers only the cards whose device files it can open, so where the others are hidden, `3,1` becomes `1,0`. A container engine
+ * still sees all cards, so its variable gets the uuids, which mean the same to both.
+ */
+export function renumberCudaDevices(
+  env: Readonly<Record<string, string>>,
+  uuids: readonly string[],
+): Readonly<Record<string, string>> {
+  const given = env['CUDA_VISIBLE_DEVICES'] ?? ''
+  if (!/^\d+(,\d+)*$/.test(given)) return env
+  const indices = given.split(',').map(Number)
+  const ranks = indices.map((index) => indices.filter((other) => other < index).length)
+  return { ...env, CUDA_VISIBLE_DEVICES: ranks.join(), NVIDIA_VISIBLE_DEVICES: uuids.join() }
+}
+
 /** ROCm numbers only the GPUs whose device files it finds, so in a container or a sandbox the task's GPUs start at index 0. */
 export function renumberRocmDevices(env: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
   const positions = env['HIP_VISIBLE_DEVICES']

@@ -30,3 +30,12 @@ export function findNvidiaDeviceNodes(uuids: readonly string[], root = '/'): Nvi
   const paths = [...SHARED, ...own].map((name) => join(root, 'dev', name))
   return { paths: paths.filter((path) => existsSync(path)), isExact }
 }
+
+/** The device nodes of all cards but these. Empty if it is not known which nodes are theirs. */
+export function findOtherNvidiaCards(uuids: readonly string[], root = '/'): readonly string[] {
+  const { paths } = findNvidiaDeviceNodes(uuids, root)
+  return listKernelFolder(join(root, 'dev'))
+    .filter((name) => /^nvidia\d+$/.test(name))
+    .map((name) => join(root, 'dev', name))
+    .filter((path) => !paths.includes(path))
+}

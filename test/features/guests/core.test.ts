@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest'
 import { mountOptions, type SandboxMounts } from '../../../src/features/guests/core/mounts.ts'
 import { buildKeyringSeccompFilter } from '../../../src/features/guests/core/system-calls.ts'
-import { renumberGpus, unwrapVariables, wrapVariables } from '../../../src/features/guests/core/variables.ts'
+import { unwrapVariables, wrapVariables } from '../../../src/features/guests/core/variables.ts'
+import { renumberCudaDevices } from '../../../src/node/index.ts'
 
 const same = (path: string) => ({ path, real: path })
 const mounts = (view: Partial<SandboxMounts>): string =>
@@ -42,7 +43,7 @@ test.each([
   ['GPU-1f', 'GPU-1f'],
   ['', ''],
 ])('the GPUs %j are %j in a sandbox that has only these', (given, inside) => {
-  expect(renumberGpus({ CUDA_VISIBLE_DEVICES: given })['CUDA_VISIBLE_DEVICES']).toBe(inside)
+  expect(renumberCudaDevices({ CUDA_VISIBLE_DEVICES: given }, [])['CUDA_VISIBLE_DEVICES']).toBe(inside)
 })
 
 /** Runs the four kinds of instructions that the filter has. */

@@ -107,6 +107,7 @@ function enterCopy({ files, samePath }: FilesStepParts, init: StepInit): StepOut
       const inCopy = files.moveIntoCopy(init, command)
       return samePath?.wrap(owner, inCopy) ?? inCopy
     },
+    hidesOtherCards: () => Boolean(samePath?.listHiddenCards(owner).length),
   }
 }
 

@@ -36,12 +36,3 @@ export function unwrapVariables(env: Readonly<Record<string, string | undefined>
   }
   return { options, outside }
 }
-
-/** Renumbers GPU indexes for the sandbox, where CUDA sees only the mounted devices: `3,1` becomes `1,0`. */
-export function renumberGpus(env: Variables): Variables {
-  const given = env['CUDA_VISIBLE_DEVICES'] ?? ''
-  if (!/^\d+(,\d+)*$/.test(given)) return env
-  const indices = given.split(',').map(Number)
-  const ranks = indices.map((index) => indices.filter((other) => other < index).length).join()
-  return { ...env, CUDA_VISIBLE_DEVICES: ranks, NVIDIA_VISIBLE_DEVICES: ranks }
-}

@@ -6,9 +6,10 @@ import { delimiter, isAbsolute, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { BUBBLEWRAP_HINTS, CodedError, isAtOrBelow, LIMITS, type Reason } from '../../../base/index.ts'
 import type { ExecutionSpec } from '../../../exec/index.ts'
+import { renumberCudaDevices } from '../../../node/index.ts'
 import { findNvidiaDeviceNodes } from '../../../os/index.ts'
 import type { SandboxBindMount } from '../core/mounts.ts'
-import { GUEST_DEFAULT_ENV, GUEST_HOME, renumberGpus, wrapVariables } from '../core/variables.ts'
+import { GUEST_DEFAULT_ENV, GUEST_HOME, wrapVariables } from '../core/variables.ts'
 import type { SandboxLaunchPlan } from './launch-plan.ts'
 import { buildHostMounts, resolveBindMounts } from './machine-view.ts'
 import type { NetworkPrograms } from './network.ts'
@@ -158,7 +159,7 @@ export class Sandbox {
         ...['/usr/bin/env', '--default-signal', '--', ...finder, ...command.argv],
       ],
       cwd: '/',
-      env: wrapVariables(nodes.isExact ? renumberGpus(env) : env),
+      env: wrapVariables(nodes.isExact ? renumberCudaDevices(env, gpus) : env),
       defaultEnv: undefined,
       isIsolated: true,
     }

@@ -64,6 +64,8 @@ export interface StepOutput {
   readonly translate?: (command: Command) => Command
   /** Changes the command's words, variables or working folder. The wrapper of an earlier step encloses those of later ones. */
   readonly wrap?: (command: Command) => Command
+  /** Whether `wrap` hides the NVIDIA cards of others. It is asked after all steps, because a later one may add the mount. */
+  readonly hidesOtherCards?: () => boolean
   /** Root in a container obeys the permissions of files. */
   readonly dropsDacOverride?: boolean
   readonly image?: ResolvedImage

@@ -21,7 +21,7 @@ import {
 } from '../../../../base/index.ts'
 import type { RunRequest } from '../../../../node/control/index.ts'
 import { executionIdOf, type Host, type StepInit, type StepOutput } from '../../../../node/index.ts'
-import { KeyedSerialQueue } from '../../../../os/index.ts'
+import { findOtherNvidiaCards, KeyedSerialQueue } from '../../../../os/index.ts'
 import { type Command, commandOf, NO_FILE_PROGRESS, type WorkerTask } from '../../../../task/index.ts'
 import { areOverlapping } from '../../core/index.ts'
 import { locateInCopy } from '../../core/outside-layout.ts'
@@ -363,13 +363,25 @@ export class SamePath {
       source: locateInCopy(copy, path),
       target,
     }))
-    const mounts = [...[root, ...paths].map((target) => ({ source: copy, target })), ...inner]
+    const masks = this.listHiddenCards(record).map((target) => ({ source: '/dev/null', target }))
+    const mounts = [...[root, ...paths].map((target) => ({ source: copy, target })), ...inner, ...masks]
     const wrapper = this.mounts.wrap(mounts, links, cwd, command.connection)
     return {
       ...command,
       argv: [...wrapper, ...argv],
       env: { ...env, POPULI_FOLDER: root, POPULI_FOLDER_ON_HOST: copy },
     }
+  }
+
+  /** The device files of the NVIDIA cards that the mount hides, so that no value of `CUDA_VISIBLE_DEVICES` leads to them (ADR 0154). */
+  listHiddenCards(record: WorkerTask): readonly string[] {
+    const { gpus, config } = this.host
+    const execution = executionIdOf(record)
+    const view = this.views.get(execution)
+    if (view?.mount === undefined || view.isConfined) return []
+    if (!gpus.inventory.some(({ kind }) => kind === 'nvidia')) return []
+    const own = gpus.environmentOf(execution)['CUDA_VISIBLE_DEVICES']
+    return findOtherNvidiaCards(own ? gpus.uuidsOf(execution) : [], config.gpuSystemRoot)
   }
 
   listWarnings(record: WorkerTask): string[] {
