@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
 import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
+import { AmdTree } from '../gpu/amd-tree.ts'
 import { FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
 import { SYSTEM_PATH } from './support/bare-worker.ts'
 import { PATIENT, untilConnected } from './support/conditions.ts'
@@ -22,16 +23,17 @@ const WORKERS = {
 const COMMON = { POPULI_LEASE_TTL_MS: '120000', PIP_FIND_LINKS: '' }
 const RUN = 'populi run --files --gpus 1'
 const SHOW = `import importlib as i, importlib.util as u, os
-names = [one for one in ("torch", "cudnn", "jax_cuda12", "jax_cuda13", "mlx") if u.find_spec(one)]
-print(os.environ["CUDA_VISIBLE_DEVICES"], *[getattr(i.import_module(one), "cuda", one) for one in names])`
+names = [one for one in ("torch", "cudnn", "jax_cuda12", "jax_cuda13", "mlx", "rocm_sdk") if u.find_spec(one)]
+print(os.environ.get("CUDA_VISIBLE_DEVICES") or "-", *[getattr(i.import_module(one), "cuda", one) for one in names])`
 
 describe.runIf(canRunLaptopAndDesk() && canPlayMac() && process.arch === 'x64')(
-  '3 workers with 4 kinds of card',
+  '4 workers with 5 kinds of card',
   () => {
     let folder: string
     let index: TorchIndex
     let nodes: DemoNode[]
     let uv: string
+    const amd = new AmdTree()
 
     const open = (name = 'laptop'): UserShell => {
       const [HOME, node] = [mkdtempSync(join(folder, 'home-')), nodes[name === 'mac' ? 4 : 3] as DemoNode]
@@ -80,10 +82,18 @@ describe.runIf(canRunLaptopAndDesk() && canPlayMac() && process.arch === 'x64')(
           PATH: SYSTEM_PATH,
         })
       })
+      amd.card(0)
+      const ofBarn = {
+        ...COMMON,
+        ...index.variables,
+        HOME: mkdtempSync(join(folder, 'home-')),
+        PATH: SYSTEM_PATH,
+      }
       nodes = [
         ...workers,
         new DemoNode(folder, 'laptop', COMMON),
         new DemoNode(folder, 'mac', COMMON, undefined, macPrefix(folder)),
+        new DemoNode(folder, 'barn', { ...ofBarn, POPULI_GPU_SYSTEM_ROOT: amd.root }),
       ]
       const [first, ...others] = nodes as [DemoNode, ...DemoNode[]]
       await formMesh(first, others, () => undefined, AbortSignal.timeout(200_000), 3)
@@ -100,6 +110,7 @@ describe.runIf(canRunLaptopAndDesk() && canPlayMac() && process.arch === 'x64')(
     afterAll(async () => {
       await Promise.all(nodes.map((node) => node.end('SIGTERM')))
       index.close()
+      amd.remove()
       rmSync(folder, { recursive: true, force: true })
     })
 
@@ -218,6 +229,46 @@ def build_wheel(folder, config_settings=None, metadata_directory=None):
     ])('G4: torch %s with `%s` gets %s', async (version, options, expected) => {
       const { out, err } = await (await install(`torch==${version}`)).run(options)
       expect([out, err]).toEqual([expected, expect.not.stringContaining('cannot use')])
+    })
+
+    /** Also shows where the worker has found a dependency of PyTorch, which every index has. */
+    async function runWithPrivateIndex(script: string, options: string, command = 'python') {
+      const { out, err } =
+        await open().does(`${PROJECT}; echo 'import filelock; print(filelock.index)' >>show.py
+        export UV_INDEX=${index.url}/private; uv venv -q; . .venv/bin/activate; ${script}
+        populi run --files ${options} -- ${command} show.py`)
+      expect(err).not.toMatch(/cannot use|lacks/)
+      return out.replace('\n', ' ')
+    }
+
+    it.each([
+      ['2.15.0', 'cu134', '--gpus 1 --on attic', 'GPU-3090 13.4 13'],
+      ['2.16.0', 'cu135', '--gpus 1 --on attic', 'GPU-3090 13.5 13'],
+      ['2.14.1', 'cpu', '--on attic --env UV_TORCH_BACKEND=cu126', '- cpu'],
+      ['2.14.1', 'rocm7.14', '--gpu-kind amd', '- rocm7.14 sdk7.14'],
+      ['2.14.1', 'rocm7.14', '--gpus 1 --on attic', 'GPU-3090 13.0 13'],
+    ])(
+      "torch %s+%s from an index that was only typed, with `%s`, gets %s and the user's other packages",
+      async (version, tag, options, expected) => {
+        const script = `uv pip install -q filelock; uv pip install -q torch==${version} --index ${index.url}/whl/${tag}`
+        expect(await runWithPrivateIndex(script, options)).toBe(`${expected} /private`)
+      },
+    )
+
+    it.each([
+      ['2.16.0', '--gpu-kind amd', '- rocm10.2 sdk10.2'],
+      ['2.9.1', '--gpu-kind amd', '- rocm6.4'],
+      ['2.14.1', '--gpus 1 --on desk', 'GPU-4090 12.6 12'],
+    ])(
+      "a locked torch %s with `%s` gets %s, and only that from PyTorch's index",
+      async (version, options, expected) => {
+        const script = `uv init -q --bare; uv add -q torch==${version}`
+        expect(await runWithPrivateIndex(script, options, 'uv run')).toBe(`${expected} /private`)
+      },
+    )
+
+    it('a version before the table gets a build for CUDA', async () => {
+      expect((await (await install('torch==1.12.1')).run('--on attic')).out).toBe('GPU-3090 11.6')
     })
 
     it("G5: JAX keeps its CUDA libraries when PyTorch's build for the CPU is replaced", async () => {

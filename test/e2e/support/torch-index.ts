@@ -21,8 +21,10 @@ const TORCH = {
   '2.7.1': ['12.6', '12.8'],
   '2.9.1': ['12.8', '12.6', '13.0'],
   '2.14.1': ['13.0', '12.6', '13.2'],
-  '2.16.0': ['13.2', '13.0'],
+  '2.15.0': ['13.2', '13.4'],
+  '2.16.0': ['13.2', '13.4', '13.5'],
 }
+const ROCMS = { '2.9.1': '6.4', '2.14.1': '7.14', '2.16.0': '10.2' }
 
 const runtimeOf = (cuda: string): string => `nvidia-cuda-runtime${cuda.startsWith('12') ? '-cu12' : ''}`
 const zip = (files: Record<string, string>): Uint8Array =>
@@ -91,7 +93,7 @@ export class TorchIndex {
         'torch',
         version,
         { 'torch.py': `cuda = "${tag === MAC ? 'mac' : (cuda ?? 'cpu')}"` },
-        needs.map(onLinux),
+        [...needs, 'filelock'].map(onLinux),
         tag,
       )
     }
@@ -108,6 +110,30 @@ export class TorchIndex {
         }
       }
     }
+    addTorch('/simple', '1.12.1', undefined)
+    add('/whl/cu116', 'torch', '1.12.1+cu116', { 'torch.py': 'cuda = "11.6"' })
+    for (const [version, rocm] of Object.entries(ROCMS)) {
+      const index = `/whl/rocm${rocm}`
+      // Earlier builds contain their libraries.
+      const needs = ['triton-rocm', 'filelock', ...(rocm === '6.4' ? [] : [`rocm[libraries]==${rocm}.*`])]
+      add(
+        index,
+        'torch',
+        `${version}+rocm${rocm}`,
+        { 'torch.py': `cuda = "rocm${rocm}"` },
+        needs.map(onLinux),
+      )
+      add(index, 'triton-rocm', rocm, {})
+      add(index, 'rocm', rocm, {}, [
+        'Provides-Extra: libraries',
+        'Requires-Dist: rocm-sdk-core; extra == "libraries"',
+      ])
+      add(index, 'rocm-sdk-core', rocm, { 'rocm_sdk.py': `cuda = "sdk${rocm}"` })
+    }
+    add('/simple', 'rocm-sdk-core', '99', { 'rocm_sdk.py': 'cuda = "namesake"' })
+    // Each index has its own package of this name and version.
+    for (const index of new Set(['/private', ...[...this.files.keys()].map((path) => join(path, '../..'))]))
+      add(index, 'filelock', '1', { 'filelock.py': `index = "${index}"` })
     const extras = ['12', '13'].flatMap((major) => {
       const needs = [`nvidia-cudnn-cu${major}`, runtimeOf(major)].map(onLinux)
       add('/simple', `jax-cuda${major}-plugin`, '0.8.0', { [`jax_cuda${major}.py`]: '' }, needs)

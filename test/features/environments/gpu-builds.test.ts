@@ -1,9 +1,13 @@
 import { describe, expect, test } from 'vitest'
 import { hasBuildFor } from '../../../src/base/index.ts'
-import { isPlannedTorch, planBuild } from '../../../src/features/environments/core/build-plan.ts'
+import {
+  type GpuTarget,
+  isPlannedTorch,
+  planBuild,
+} from '../../../src/features/environments/core/build-plan.ts'
 import { describeFix, listGpuBuilds } from '../../../src/features/environments/core/gpu-builds.ts'
 import { listPackagesIn } from '../../../src/features/environments/core/installer-output.ts'
-import type { Installer } from '../../../src/features/environments/node/build/installer.ts'
+import type { Installer, Result } from '../../../src/features/environments/node/build/installer.ts'
 import { PipBuild } from '../../../src/features/environments/node/build/pip-build.ts'
 
 const parse = (text: string) => listPackagesIn(text.replaceAll(' ', '\n'))
@@ -132,7 +136,7 @@ test.each([
   expect(hasBuildFor(listGpuBuilds(recorded), target.cards[0] ?? {})).toBe(!cuda || build.includes('mps'))
 })
 
-test('an AMD card keeps a build for ROCm, and uv chooses any other', () => {
+test('an AMD card keeps a build for ROCm, and any other is chosen anew', () => {
   const forAmd = (text: string) => planBuild({ packages: parse(text) }, true, { kind: 'amd', cards: [{}] })
   expect(['rocm6.4', 'cu128'].map((tag) => forAmd(`torch==2.9.1+${tag}`).backends)).toEqual([
     undefined,
@@ -140,17 +144,55 @@ test('an AMD card keeps a build for ROCm, and uv chooses any other', () => {
   ])
 })
 
-test("a build that cannot use the GPU is named, if PyTorch's index is out of reach", async () => {
+/** @param answer plays uv, but for `pip list`. */
+async function build(text: string, target: GpuTarget, answer: (line: string) => Result) {
+  const calls: string[] = []
   const uv = async (words: readonly string[]) =>
-    words.some((one) => one.startsWith('--torch-backend'))
-      ? { isOk: false, output: 'error: Request failed after 3 retries\n  cause: dns error' }
-      : { isOk: true, output: words[1] === 'list' ? '' : ' + torch==2.14.1\n + nvidia-cuda-runtime==13.0.96' }
+    words[1] === 'list' ? { isOk: true, output: '' } : answer(calls[calls.push(words.join(' ')) - 1] ?? '')
   const installer = { prefix: '', init: { variables: {} }, uv, writeList: String } as unknown as Installer
   const shortfalls = { unverified: new Map(), absent: new Map(), withoutGpu: new Map() }
   const home = { indexes: [], site: '', platform: 'linux-x64', isSamePlatform: true }
-  const text = 'torch==2.14.1+cpu'
-  await new PipBuild({ ...shortfalls, ...home, installer, target: on('12.4'), plan: plan(text) }).install(
-    parse(text),
+  const packages = parse(text)
+  await new PipBuild({
+    ...shortfalls,
+    ...home,
+    installer,
+    target,
+    plan: planBuild({ packages }, true, target),
+  }).install(packages)
+  return { ...shortfalls, calls }
+}
+const OF_PYPI = { isOk: true, output: ' + torch==2.14.1\n + nvidia-cuda-runtime==13.0.96' }
+
+test.each(['rocm7.14/../../x', 'rocm7.14@example.test', 'rocm..', 'rocm7.2.git1'])(
+  'the tag %s goes into no URL',
+  async (tag) => {
+    const failed = { isOk: false, output: 'error: no solution' }
+    const { calls, absent } = await build(`torch==2.14.1+${tag}`, { kind: 'amd', cards: [{}] }, () => failed)
+    expect([calls.filter((one) => one.includes('https:')), [...absent]]).toEqual([
+      [],
+      [['torch', 'no solution']],
+    ])
+  },
+)
+
+test("a build whose libraries the user's indexes lack gives way to theirs", async () => {
+  const { calls, withoutGpu } = await build('torch==2.14.1+cpu', on('12.4'), (line) => {
+    if (line.includes('/whl/cu126')) return { isOk: true, output: ' + torch==2.14.1+cu126' }
+    return line.includes('+cu126') ? { isOk: false, output: 'error: no cuDNN' } : OF_PYPI
+  })
+  expect([...withoutGpu]).toEqual([['torch', 'no cuDNN']])
+  expect(calls.slice(-2)).toEqual([
+    expect.stringMatching(/^pip uninstall .* torch$/),
+    expect.stringContaining('torch==2.14.1 '),
+  ])
+})
+
+test("a build that cannot use the GPU is named, if PyTorch's index is out of reach", async () => {
+  const { withoutGpu } = await build('torch==2.14.1+cpu', on('12.4'), (line) =>
+    line.includes('download.pytorch.org')
+      ? { isOk: false, output: 'error: Request failed after 3 retries\n  cause: dns error' }
+      : OF_PYPI,
   )
-  expect([...shortfalls.withoutGpu]).toEqual([['torch', 'dns error']])
+  expect([...withoutGpu]).toEqual([['torch', 'dns error']])
 })

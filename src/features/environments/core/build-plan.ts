@@ -26,6 +26,7 @@ import {
   readJaxBuild,
   readTorchBuild,
   TENSORFLOW,
+  toBackend,
 } from './gpu-builds.ts'
 import type { Package } from './installed.ts'
 
@@ -37,7 +38,7 @@ export interface GpuTarget {
 
 /** An empty plan installs the recorded packages. Tasks with equal plans share a build. */
 export interface BuildPlan {
-  /** PyTorch is chosen anew: the back ends of uv that fit, the best first. */
+  /** PyTorch is chosen anew: the backends that fit, such as `cu126`, the best first. Stored builds have `auto` in their keys. */
   readonly backends?: readonly string[]
   /** The recorded packages that give way to those of another build. */
   readonly replaced?: readonly string[]
@@ -55,8 +56,6 @@ const [TURING, LAST_FOR_OLD_CARDS] = [7.5, '12.6']
 
 const fits = (build: CudaBuild | undefined, { kind, cards }: GpuTarget): boolean =>
   kind === 'nvidia' && build !== undefined && cards.every((card) => runsOnCard(build, card))
-
-const toBackend = ({ cuda }: CudaBuild): string => `cu${cuda.replace('.', '')}`
 
 /** Whether the PyTorch among these packages is made for the target. Without a target, that is a build for the CPU. */
 function isTorchFor(packages: readonly Package[], target: GpuTarget | undefined): boolean {
@@ -164,7 +163,7 @@ class Planner {
       this.giveUp('torch', this.describeLack())
       return own
     }
-    // uv chooses for AMD, and for a version before the table.
+    // The table has no cards for ROCm, or for a version before it.
     this.plan = { ...this.plan, backends: builds.length > 0 ? builds.map(toBackend) : ['auto'] }
     // The libraries beside a build for the CPU are those of another package.
     const hasRuntime = own !== undefined || readBuildTag(torch.version)?.startsWith('rocm') === true

@@ -4,6 +4,7 @@ import {
   type CudaBuild,
   type CudaCard,
   type GpuBuilds,
+  type GpuKind,
   hasBuildFor,
   readCudaMajor,
   runsOnCard,
@@ -24,6 +25,23 @@ const TORCH_RELEASES = [
   { from: 15, to: 15, cudas: ['13.2', '13.4'] },
   { from: 16, to: 16, cudas: ['13.2', '13.4', '13.5'] },
 ] as const
+
+/**
+ * Its ROCm versions, from the same file, each from a version of PyTorch on and with the best first. That is the newest, but 7.14 has
+ * dropped the Vega cards.
+ */
+const ROCM_RELEASES = [
+  { from: '2.16', rocms: ['10.2', '10.1'] },
+  { from: '2.15', rocms: ['10.0', '7.14'] },
+  { from: '2.14', rocms: ['7.2', '7.14'] },
+  { from: '2.10', rocms: ['7.2', '7.1', '7.0'] },
+  { from: '2.6', rocms: ['6.4', '6.3', '6.2.4', '6.1'] },
+  { from: '2.3', rocms: ['6.2', '6.1', '6.0', '5.7'] },
+  { from: '0', rocms: ['5.7', '5.6', '5.5', '5.4.2', '5.3', '5.2', '5.1.1'] },
+] as const
+
+/** PyTorch 1.x has one or two of these. */
+const EARLIER_BACKENDS = ['cu117', 'cu116', 'cu115', 'cu113', 'cu111', 'cu110']
 
 const [MAXWELL, VOLTA, TURING, HOPPER, BLACKWELL] = [5, 7, 7.5, 9, 10]
 /** The oldest driver for each major version of CUDA. */
@@ -66,6 +84,19 @@ export const listLikelyTorchBuilds = (version: string): CudaBuild[] =>
   (isAtLeast(version, '2') ? listTorchBuilds(`2.${TORCH_RELEASES.at(-1)?.to}`) : undefined) ??
   []
 
+/** What `auto` in a plan stands for: the backends to try for an AMD card, or for a version before the table. */
+export const listAutoBackends = (version: string, kind: GpuKind): string[] =>
+  kind === 'amd'
+    ? (ROCM_RELEASES.find(({ from }) => isAtLeast(version, from))?.rocms ?? []).map((one) => `rocm${one}`)
+    : EARLIER_BACKENDS
+
+/** The build tag of a backend is also the name of its index. */
+export const toBackend = ({ cuda }: CudaBuild): string => `cu${cuda.replace('.', '')}`
+
+/** A recorded tag comes from another machine. @returns `undefined` unless it has the form of one of PyTorch's backends. */
+export const locateTorchIndex = (tag = ''): string | undefined =>
+  /^(cpu|xpu|cu\d+|rocm\d+(\.\d+)+)$/.test(tag) ? `https://download.pytorch.org/whl/${tag}` : undefined
+
 /** JAX and TensorFlow compile kernels for newer cards themselves. */
 export const listExtraBuilds = ({ name, version }: Package): CudaBuild[] =>
   (name === 'jax' && isAtLeast(version, '0.7.2') ? ['12', '13'] : ['12']).map(describeToolkit)
@@ -84,10 +115,15 @@ export const dropBuildTag = (one: Package): Package => ({ ...one, version: one.v
 export const isOfTorch = ({ name, url }: Package): boolean =>
   url === undefined && /^torch(vision|audio|codec|text)?$/.test(name)
 
+/** A build for ROCm needs these from its own index. */
+export const isRocmRuntime = ({ name, url }: Package): boolean =>
+  url === undefined && /^(rocm(-sdk-.+)?|(pytorch-)?triton-rocm)$/.test(name)
+
 /** The libraries that a GPU build of PyTorch brings, and that another build must choose anew. */
-export const isGpuRuntime = ({ name }: Package): boolean =>
+export const isGpuRuntime = (one: Package): boolean =>
+  isRocmRuntime(one) ||
   /^(nvidia-(cu(?!tlass)|nccl|nvjitlink|nvtx|nvshmem)|cuda-(toolkit|bindings|pathfinder)$|(pytorch-)?triton(-rocm)?$)/.test(
-    name,
+    one.name,
   )
 
 export const isJaxPlugin = ({ name }: Package): boolean => /^jax-(cuda|rocm)/.test(name)

@@ -46,7 +46,11 @@ export class Installer {
 
   async uv(words: readonly string[], variables: Variables = {}): Promise<Result> {
     const tool = await this.init.requireTool('uv')
-    return this.run([join(tool, 'bin/uv'), '--color=never', '--no-python-downloads', ...words], {
+    // uv would take PyTorch from that backend, and not from the index that the call names.
+    const prefix = words.some((one) => one.startsWith('--index='))
+      ? (['env', '-u', 'UV_TORCH_BACKEND'] as const)
+      : ([] as const)
+    return this.run([...prefix, join(tool, 'bin/uv'), '--color=never', '--no-python-downloads', ...words], {
       SSL_CERT_FILE: join(tool, 'certificates.pem'),
       UV_CACHE_DIR: join(this.init.cache, 'uv'),
       UV_LINK_MODE: 'hardlink',

@@ -1,10 +1,20 @@
 /** Installs the recorded packages with uv. Dependencies are not checked, because many environments at home contradict their own. */
 
 import { join } from 'node:path'
-import type { PythonEnvironment } from '../../../../base/index.ts'
+import type { CudaBuild, PythonEnvironment } from '../../../../base/index.ts'
 import { type BuildPlan, type GpuTarget, hasExtra, isPlannedTorch } from '../../core/build-plan.ts'
 import { buildIndexVariables } from '../../core/credentials.ts'
-import { dropBuildTag, isGpuRuntime, isOfTorch, readBuildTag, readTorchBuild } from '../../core/gpu-builds.ts'
+import {
+  dropBuildTag,
+  isGpuRuntime,
+  isOfTorch,
+  isRocmRuntime,
+  listAutoBackends,
+  locateTorchIndex,
+  readBuildTag,
+  readTorchBuild,
+  toBackend,
+} from '../../core/gpu-builds.ts'
 import {
   formatRequirement,
   isSeed,
@@ -54,6 +64,18 @@ const OTHER_CODE =
 const COMPARED = 'compared'
 const ALONE = ['--no-deps', '--index-strategy=unsafe-first-match']
 
+/**
+ * The options that make PyTorch's index the first and the default one, for a dry run or with `--no-deps`: it has namesakes of many other
+ * packages. @returns `undefined` if it has none for this tag.
+ */
+function askTorchIndex(tag: string | undefined): string[] | undefined {
+  const url = locateTorchIndex(tag)
+  return url === undefined ? undefined : [`--index=${url}`, `--default-index=${url}`]
+}
+
+const findTorchVersion = (packages: readonly Package[]): string =>
+  packages.find(({ name }) => name === 'torch')?.version ?? ''
+
 /** Whether home has the package of the index or URL. */
 type Verdict = 'same' | 'other' | { readonly doubt: string }
 
@@ -79,13 +101,17 @@ export class PipBuild {
       plan.replaced?.includes(one.name) === true ||
       (family.length > 0 && !isSamePlatform && isGpuRuntime(one))
     const rest = packages.filter((one) => !isLeft(one))
+    const tag = readBuildTag(findTorchVersion(family))
+    const rocm = isExact && tag?.startsWith('rocm') ? rest.filter(isRocmRuntime) : []
     // The largest download runs beside the others if it needs no index of its own.
     const early = isExact && family.every(({ version }) => !readBuildTag(version)) ? family : []
-    const left = await this.installMost([...early, ...rest.filter(({ name }) => !overlapping.includes(name))])
+    const most = rest.filter((one) => !overlapping.includes(one.name) && !rocm.includes(one))
+    const left = await this.installMost([...early, ...most])
     const failed = left.filter((one) => !early.includes(one))
     const isInstalled = family.length === early.length && failed.length === left.length
-    if (!isInstalled && !(isExact && (await this.installSameTorch(family))))
-      await this.chooseTorch(family, isExact && readTorchBuild(packages) !== undefined)
+    if (rocm.length > 0 && !(await this.installSameBuild(rocm, tag))) failed.push(...rocm)
+    if (!isInstalled && !(isExact && (await this.installSameBuild(family, tag))))
+      await this.chooseTorch(family, isExact ? readTorchBuild(packages) : undefined)
     for (const one of failed) await this.installAlone(one)
     // uv installs the packages of one call in any order.
     for (const name of overlapping)
@@ -161,7 +187,8 @@ export class PipBuild {
     await installer.run(['rm', '-rf', COMPARED])
     const variables = macos ? { MACOSX_DEPLOYMENT_TARGET: macos } : {}
     let result = await this.pip([one], options, tag !== undefined || !isOfTorch(one), variables)
-    if (!result.isOk && tag) result = await this.pip([one], [...options, `--torch-backend=${tag}`])
+    const index = askTorchIndex(tag)
+    if (!result.isOk && index) result = await this.pip([one], [...options, ...index])
     if (result.isOk) return { found: (await findInfos(site.replace(installer.prefix, folder))).get(one.name) }
     if (!isGeneralFailure(result.output)) return {}
     // The build itself may not have needed the index of PyTorch.
@@ -202,41 +229,66 @@ export class PipBuild {
       )
   }
 
-  private async installSameTorch(family: readonly Package[]): Promise<boolean> {
-    const tag = readBuildTag(family.find(({ name }) => name === 'torch')?.version)
+  /** @param tag of the recorded PyTorch. */
+  private async installSameBuild(packages: readonly Package[], tag: string | undefined): Promise<boolean> {
+    const index = askTorchIndex(tag)
     return (
-      (await this.pip(family, ALONE, tag !== undefined)).isOk ||
-      (tag !== undefined && (await this.pip(family, [...ALONE, `--torch-backend=${tag}`])).isOk)
+      (await this.pip(packages, ALONE, tag !== undefined)).isOk ||
+      (index !== undefined && (await this.pip(packages, [...ALONE, ...index])).isOk)
     )
   }
 
-  /** Takes the same version from the user's indexes if that build fits, and else from PyTorch's own. */
-  private async chooseTorch(recorded: readonly Package[], hasCuda: boolean): Promise<void> {
+  /** Takes the same version from the user's indexes if that build fits, and else from PyTorch's own. @param cuda the recorded build, if the plan keeps it. */
+  private async chooseTorch(recorded: readonly Package[], cuda: CudaBuild | undefined): Promise<void> {
     const { plan, absent, withoutGpu } = this.request
     // Tasks with and without GPUs share the build of a recorded PyTorch for CUDA. One that no build serves gets that for the CPU.
-    const target = hasCuda ? ANY_NVIDIA : withoutGpu.has('torch') ? undefined : this.request.target
+    const target = cuda ? ANY_NVIDIA : withoutGpu.has('torch') ? undefined : this.request.target
     const family = recorded.map(dropBuildTag)
-    const own = readBuildTag(recorded.find(({ name }) => name === 'torch')?.version)
+    const version = findTorchVersion(recorded)
+    const own = cuda ? toBackend(cuda) : readBuildTag(version)
     const { backends = [target ? (own ?? 'auto') : 'cpu'] } = plan
-    let fallback: readonly string[] | undefined
-    let chosen: readonly string[] | undefined
+    const tags = backends.flatMap((one) =>
+      one === 'auto' && target ? listAutoBackends(version, target.kind) : one,
+    )
+    let fallback: (() => Promise<Result>) | undefined
     let cause = ''
-    for (const options of [[], ...backends.map((one) => [`--torch-backend=${one}`])]) {
-      const result = await this.resolve(family, [...options, '--dry-run'])
-      if (result.isOk) fallback ??= options
-      const present = [...listPackagesIn(result.output), ...(await this.listInstalled())]
-      if (result.isOk && isPlannedTorch(present, plan, target)) chosen = options
-      if (chosen) break
+    for (const tag of [undefined, ...tags.filter((one) => locateTorchIndex(one))]) {
+      const index = askTorchIndex(tag)
+      // Only ROCm has dependencies that must come from that index.
+      const depth = tag === undefined || tag.startsWith('rocm') ? [] : ['--no-deps']
+      let result = await this.resolve(family, [...(index ?? []), ...depth, '--dry-run'])
+      const offered = listPackagesIn(result.output)
+      const install = () => (index ? this.installOffered(offered, index) : this.resolve(family, []))
+      if (result.isOk && isPlannedTorch([...offered, ...(await this.listInstalled())], plan, target)) {
+        result = await install()
+        if (result.isOk) return
+        if (!index || isGeneralFailure(result.output)) throw buildFailure(result)
+      } else if (result.isOk) fallback ??= install
       cause = result.isOk
         ? 'its index has no build that fits the card and driver'
         : summarizeFailure(result.output)
-      if (options.length > 0 && isGeneralFailure(result.output)) break
+      if (index && isGeneralFailure(result.output)) break
     }
-    const options = chosen ?? fallback
-    if (options === undefined) return void absent.set('torch', cause)
-    const result = await this.resolve(family, options)
+    if (fallback === undefined) return void absent.set('torch', cause)
+    const result = await fallback()
     if (!result.isOk) throw buildFailure(result)
-    if (target && !chosen && !withoutGpu.has('torch')) withoutGpu.set('torch', cause)
+    if (target && !withoutGpu.has('torch')) withoutGpu.set('torch', cause)
+  }
+
+  /** Takes PyTorch's own packages from its index, and their dependencies from the user's. A failure leaves none of them. */
+  private async installOffered(offered: readonly Package[], index: readonly string[]): Promise<Result> {
+    const own = offered.filter((one) => isOfTorch(one) || isRocmRuntime(one))
+    let result = await this.pip(own, [...ALONE, ...index])
+    if (result.isOk) result = await this.resolve(own, [])
+    if (!result.isOk)
+      await this.request.installer.uv([
+        'pip',
+        'uninstall',
+        '--python',
+        this.python,
+        ...own.map(({ name }) => name),
+      ])
+    return result
   }
 
   /** Installs packages with their dependencies, and changes no version that is installed. */
