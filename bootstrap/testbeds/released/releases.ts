@@ -15,6 +15,7 @@ export const RELEASES: readonly Release[] = [
   { version: '0.4.0', commit: 'df3f8463f30a8a4f6647594b0669bd0994fdc705' },
   { version: '0.5.0', commit: '4473f9cfd9da0b93659ef97a54fdc87ef32f2205' },
   { version: '0.6.0', commit: 'c8ddb0f35785f31317b380100a15ce6814acac6e' },
+  { version: '0.7.0', commit: 'ec6653476b20ae27efb57122bddbd9e0e88b92b9' },
 ]
 
 /** Version 0.1 has no features, no own keys and no expulsions, and stores neither schedules nor files nor the state of rules. */
