@@ -6,9 +6,9 @@
  *      └─ order or termAt: TERM ── group empty, or killAt ── KILL ── terminated ── output drained ── ended
  *
  * Processes that a command leaves in the background are part of the task. When the main process ends by itself, they
- * have half a second to finish, such as a `tee` that writes the last lines. Then they are killed. When the command was
- * told to end, the rest of its group got TERM too and keeps the grace time: a shell dies of TERM at once, while the
- * program that it runs may still be saving its work. Processes that left the group get no grace.
+ * have half a second to finish, such as a `tee` that writes the last lines. Then they are killed. When the command is
+ * told to end, its program gets TERM first (`stop-plan.ts`), and the rest of its group when that has ended. All share the
+ * grace time. Daemons that left the group get no grace.
  *
  * An interrupt sends INT, and the command counts as running while it saves its work: its deadline applies and can be
  * extended. TERM follows when the command has ended, or after `execInterruptMsMax` (ADR 0073).
@@ -25,6 +25,7 @@ import {
   type ProcessIdentity,
   type ProcessInfo,
   readProcessStatus,
+  readSignalFacts,
   sendSignal,
   setSessionNice,
   type WrittenFile,
@@ -38,6 +39,7 @@ import { OutputPump } from './output-pump.ts'
 import type { EndedEvent, GuardianEvent, RunCommand } from './protocol.ts'
 import type { WindowSize } from './pseudo-terminal.ts'
 import type { SpawnedCommand } from './spawn-command.ts'
+import { planStopStep } from './stop-plan.ts'
 import {
   killMatchingProcesses,
   type OrphanOwnership,
@@ -92,6 +94,9 @@ export class GuardedExecution {
   private cause: EndCause | undefined
   private interruption: Interruption | undefined
   private graceEndsAt: BootMs | undefined
+  /** The processes that have had TERM before the rest of the command. */
+  private programs: readonly ProcessIdentity[] = []
+  private hasKilledPrograms = false
   private termUnixMs: number | undefined
   private openAtSignal: WrittenFile[] | undefined
   private hasEndedUnforced = false
@@ -143,10 +148,11 @@ export class GuardedExecution {
   poll(): void {
     const now = this.clock.now()
     if (now >= this.deadline.killAt) this.kill('deadline')
+    else if (now >= (this.graceEndsAt ?? Number.POSITIVE_INFINITY)) this.endGrace(now)
     else if (now >= this.deadline.termAt) void this.stop('deadline')
     else if (now >= (this.interruption?.until ?? Number.POSITIVE_INFINITY)) this.endInterrupted()
-    if (this.cause !== undefined && now >= this.deadline.killAt - ENGINE_LEAD_MS)
-      this.containers.stopStarted()
+    const killAt = Math.min(this.deadline.killAt, this.graceEndsAt ?? Number.POSITIVE_INFINITY)
+    if (this.cause !== undefined && now >= killAt - ENGINE_LEAD_MS) this.containers.stopStarted()
     const { nice } = this.command
     if (nice !== undefined && this.cause === undefined)
       this.isSessionLowered ||= setSessionNice(this.leader.pid, nice)
@@ -157,8 +163,7 @@ export class GuardedExecution {
   extend(deadline: ExecutionDeadline): void {
     if (this.cause === undefined) this.deadline = deadline
     // A grace period may be longer than the lease, which is renewed meanwhile.
-    else if (this.graceEndsAt !== undefined)
-      this.deadline = { ...this.deadline, killAt: bootMs(Math.min(this.graceEndsAt, deadline.killAt)) }
+    else if (this.graceEndsAt !== undefined) this.deadline = { ...this.deadline, killAt: deadline.killAt }
   }
 
   feed(deadline: ExecutionDeadline, bytes: Uint8Array): void {
@@ -203,8 +208,7 @@ export class GuardedExecution {
     if (this.cause !== undefined) return this.hurry()
     const now = this.clock.now()
     this.graceEndsAt = bootMs(now + graceMs)
-    const killAt = Math.min(this.graceEndsAt, this.deadline.killAt)
-    this.deadline = { termAt: now, killAt: bootMs(killAt) }
+    this.deadline = { ...this.deadline, termAt: now }
     void this.stop('killed-on-order')
   }
 
@@ -290,22 +294,44 @@ export class GuardedExecution {
     if (this.cause !== undefined) return
     this.cause = cause
     // Scan before signalling, while parent links are still intact. The search remembers the processes it finds.
-    const { found } = await this.search.scan()
-    // With a terminal, send SIGHUP to every process group: an interactive shell ignores SIGTERM, and each of its jobs has its own group.
-    const hasTerminal = this.terminal !== undefined
+    let { found } = await this.search.scan()
     const inner = this.containers.groupsIn(found)
-    const outer = hasTerminal ? new Set(found.map(({ group }) => group)) : [this.leader.pid]
+    // With a terminal, send SIGHUP to every process group: an interactive shell ignores SIGTERM, and each of its jobs has its own group.
+    const outer = this.terminal ? [...new Set(found.map(({ group }) => group))] : [this.leader.pid]
     const groups = inner.length > 0 ? inner : outer
-    const stopSignal = inner.length > 0 ? this.containers.stopSignal : undefined
+    const ofImage = inner.length > 0 ? this.containers.stopSignal : undefined
+    const signal = this.terminal ? 'SIGHUP' : (ofImage ?? 'SIGTERM')
     // After INT has ended the command, TERM is only for what it has left.
     const isForCommand = this.termUnixMs === undefined || found.some(({ pid }) => pid === this.leader.pid)
-    if (isForCommand) this.noteOpenFiles(found)
-    for (const group of groups) {
-      sendSignal(-group, hasTerminal ? 'SIGHUP' : (stopSignal ?? 'SIGTERM'))
-      // Also send SIGCONT, because a stopped process cannot handle the signal until it resumes.
-      sendSignal(-group, 'SIGCONT')
+    const suspended = new Set<number>()
+    for (let step = 0; !this.killing; step++) {
+      const processes =
+        signal === 'SIGTERM' ? found.map((one) => ({ ...one, ...readSignalFacts(one.pid) })) : []
+      const { programs, wrappers } = planStopStep(processes, groups, suspended)
+      if (isForCommand) this.noteOpenFiles(found)
+      for (const { pid } of wrappers) suspended.add(pid)
+      for (const { pid } of wrappers) sendSignal(pid, 'SIGSTOP')
+      const living = found.filter(({ pid, group }) => suspended.has(pid) && !groups.includes(group))
+      const rest = [...groups.map((group) => -group), ...living.map(({ pid }) => pid)]
+      const targets = programs.length > 0 ? programs.map(({ pid }) => pid) : rest
+      for (const target of targets) sendSignal(target, signal)
+      // A stopped process cannot handle the signal until it resumes.
+      for (const target of targets) sendSignal(target, 'SIGCONT')
+      if (isForCommand && step === 0) this.onSignalSent()
+      this.programs = programs
+      if (programs.length === 0) return
+      while (!this.killing && programs.some(isAlive)) await pause(SAVING_POLL_MS)
+      found = (await this.search.scan()).found
     }
-    if (isForCommand) this.onSignalSent()
+  }
+
+  /** Kills only the programs at first, as `kill -9 PID` does. Their other processes get a moment to clean up, such as shared memory. */
+  private endGrace(now: BootMs): void {
+    const living = this.hasKilledPrograms ? [] : this.programs.filter(isAlive)
+    if (living.length === 0) return this.kill('deadline')
+    this.hasKilledPrograms = true
+    this.graceEndsAt = bootMs(now + LIMITS.execLeftMsMax)
+    for (const { pid } of living) sendSignal(pid, 'SIGKILL')
   }
 
   /** A handler may abandon these files and still exit with 0. They are listed before the signal, because afterwards it may begin a new save. */
@@ -373,11 +399,14 @@ export class GuardedExecution {
 
   /** Called when the main process has exited after SIGTERM. Waits for the rest of its process group, at most until `killAt`. */
   private async outlast(cause: EndCause): Promise<void> {
-    const poll = await this.pollUntil((found) => !found.some((info) => info.group === this.leader.pid))
+    const poll = await this.pollUntil(
+      (found) => !found.some((info) => info.group === this.leader.pid) && !this.programs.some(isAlive),
+    )
     if (poll === undefined) return
     // In a container or sandbox, the kernel may have killed the other processes together with the first one.
     const isConfined = this.containers.exist || this.command.isIsolated === true
-    this.hasEndedUnforced = poll.found.length === 0 && !isConfined && this.exit.signal !== 'SIGKILL'
+    this.hasEndedUnforced =
+      poll.found.length === 0 && !isConfined && !this.hasKilledPrograms && this.exit.signal !== 'SIGKILL'
     this.kill(cause, poll)
   }
 

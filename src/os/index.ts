@@ -77,6 +77,8 @@ export {
   readProcessArguments,
   readProcessStatus,
   readProcessVariables,
+  readSignalFacts,
+  type SignalFacts,
   sendSignal,
   setSessionNice,
 } from './linux/processes.ts'

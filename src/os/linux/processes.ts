@@ -8,8 +8,9 @@
  * The calls are synchronous. Reading `/proc` never waits for a disk, and a list of all processes has to be as close to
  * one instant as possible. It costs about 5 µs per process.
  */
-import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
-import { CodedError, LIMITS } from '../../base/index.ts'
+import { existsSync, readdirSync, readFileSync, readlinkSync, statSync, writeFileSync } from 'node:fs'
+import { constants } from 'node:os'
+import { CodedError, LIMITS, tryOrUndefined } from '../../base/index.ts'
 
 /** Identifies a process by pid and start time. The pid alone is not enough, because pids are reused. */
 export interface ProcessIdentity {
@@ -118,11 +119,33 @@ export function readProcessStatus(
 ): { readonly name: string; readonly handlesInterrupt: boolean } | undefined {
   const status = readProcessFile(pid, 'status')
   if (status === undefined) return undefined
-  const field = (name: string): string => new RegExp(`^${name}:\t(.*)$`, 'm').exec(status)?.[1] ?? ''
-  // The mask is hexadecimal, and its lowest bit stands for signal 1. INT is signal 2.
-  const caught = Number.parseInt(field('SigCgt').slice(-1), 16)
-  return { name: field('Name'), handlesInterrupt: (caught & 0b10) !== 0 }
+  return {
+    name: /^Name:\t(.*)$/m.exec(status)?.[1] ?? '',
+    handlesInterrupt: catchesSignal(status, constants.signals.SIGINT),
+  }
 }
+
+export interface SignalFacts {
+  readonly handlesTerm: boolean
+  /** Its only thread waits for a child or a signal, as a shell or `timeout` does. False where the kernel does not tell. */
+  readonly onlyWaits: boolean
+  /** `undefined` for a process of another account. */
+  readonly executable: string | undefined
+}
+
+export function readSignalFacts(pid: number): SignalFacts {
+  const status = readProcessFile(pid, 'status') ?? ''
+  return {
+    handlesTerm: catchesSignal(status, constants.signals.SIGTERM),
+    onlyWaits:
+      /^Threads:\t1$/m.test(status) && /^do_wait$|sigsuspend/.test(readProcessFile(pid, 'wchan') ?? ''),
+    executable: tryOrUndefined(() => readlinkSync(`/proc/${pid}/exe`)),
+  }
+}
+
+/** The mask is hexadecimal, and its lowest bit stands for signal 1. */
+const catchesSignal = (status: string, signal: number): boolean =>
+  ((BigInt(`0x${/^SigCgt:\t(\w+)$/m.exec(status)?.[1] ?? 0}`) >> BigInt(signal - 1)) & 1n) === 1n
 
 /** Where systemd mounts the control groups. */
 export const CGROUPS_FOLDER = '/sys/fs/cgroup'
