@@ -182,6 +182,21 @@ describe.skipIf(compiler === undefined)('2 real nodes', () => {
     })
   }
 
+  it('a handler saves in place and exits with 1: the folder gets that save', async () => {
+    const saver = ALLOCATOR.replace('sys.exit(0)', 'sys.exit(1)')
+    const { id, cwd } = await submit(
+      ['--checkpoint=ck', '--no-environment'],
+      ['python3', '-c', saver, 'closed', 'second'],
+    )
+    await untilSaid(['task', id], /checkpoint +ck/)
+    await cli('exec', id, '--', 'touch', 'go')
+    await untilSaid(['logs', id], 'waits')
+    await cli('cancel', id)
+    await until(id, { state: 'cancelled' })
+    await cli('files', id, '--get')
+    expect(readFileSync(join(cwd, 'ck/last'), 'utf8')).toBe('2'.repeat(1000))
+  })
+
   for (const how of ['pause', 'handler'])
     it(`a ${how} leaves a torn save that counts as complete: --restore and a retry get the save before`, async () => {
       const { id, cwd } = await submit(

@@ -3,7 +3,7 @@
  * provably terminated, the files that it created or changed are stored for the submitter.
  */
 
-import { keepsCopy, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
+import { EXIT_SIGNAL_BASE, keepsCopy, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
 import type { ExecutionEnd } from '../../../exec/index.ts'
 import {
   type AttemptStep,
@@ -228,8 +228,9 @@ class FilesStep implements AttemptStep {
     { termUnixMs, openAtSignal, isGpuHeld, remaining }: ExecutionEnd,
   ): Promise<Partial<Outcome>> {
     const mayStillWrite = (): boolean => remaining?.some(({ pid }) => readProcess(pid) !== undefined) ?? true
-    // Python turns INT into an exception, and then dies of that signal.
-    const hasRaised = outcome.signal === 'SIGINT' || ![0, EXIT_CODE_OF_TERM].includes(outcome.exitCode ?? 0)
+    // Any exit code may follow a handler's save, but no signal besides TERM. Python turns INT into an exception, and then dies of it.
+    const { signal = 'SIGTERM', exitCode = 0 } = outcome
+    const hasRaised = signal !== 'SIGTERM' || (exitCode > EXIT_SIGNAL_BASE && exitCode !== EXIT_CODE_OF_TERM)
     const end = {
       termUnixMs,
       openAtSignal,
