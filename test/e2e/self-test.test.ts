@@ -21,6 +21,8 @@ describe.skipIf(compiler === undefined)('2 real nodes, one with 2 GPUs', () => {
       POPULI_NVML_LIBRARY: fake.library,
       FAKE_NVML_SCENARIO: fake.scenario,
       POPULI_GPU_LOOK_EVERY_MS: '500',
+      // The test must not need `populi` in it.
+      POPULI_COMMANDS_ENV: 'PATH=/usr/bin:/bin',
     }
     mesh = await TestMesh.form(['desk', 'laptop'], (name) => (name === 'desk' ? driver : {}))
   })

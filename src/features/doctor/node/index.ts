@@ -13,8 +13,9 @@ import {
 } from '../../../net/index.ts'
 import { readTailnet, readTailscaleOptions } from '../../../net/tailscale/index.ts'
 import { buildCaution, buildProblem, type Problem } from '../../../node/control/index.ts'
-import type { FeatureParts, Host } from '../../../node/index.ts'
+import type { AttemptStep, FeatureParts, Host, StepInit } from '../../../node/index.ts'
 import { isMacos, kindOfInterface } from '../../../os/index.ts'
+import { kindOfTask } from '../../../task/index.ts'
 import { modelsFeature } from '../../models/index.ts'
 import { wakeFeature } from '../../wake/index.ts'
 import type {
@@ -36,12 +37,22 @@ export function create(host: Host): FeatureParts<typeof DOCTOR_CALLS> {
   host.onStop(() => longMessages.stop())
   return {
     handlers: { doctor: createDoctor(host) },
+    steps: (init) => listSelfTestSteps(host, init),
     losesLongMessagesTo: (peer) => longMessages.areLostTo(peer),
     recordFields: () => ({
       ...(host.stores.isDiskFull?.() && { disk_full: true }),
     }),
     problems: () => [...listFullDisks(host), ...listQueueProblems(host), ...listEngineCautions(host)],
   }
+}
+
+/** The test of GPUs runs `populi`, which a `PATH` in `[commands.env]` need not have. The node's own always does. */
+function listSelfTestSteps({ node }: Host, { record, command }: StepInit): readonly AttemptStep[] {
+  const { PATH } = process.env
+  const runsPopuli = kindOfTask(record) === 'self_test' && command?.argv[0] === 'populi'
+  return runsPopuli && PATH && !node.isGuest(record.submitter)
+    ? [{ phase: 'launch', start: () => ({ env: { PATH } }) }]
+    : []
 }
 
 function listFullDisks({ dataDir, identity, node, stores }: Host): readonly Problem[] {
