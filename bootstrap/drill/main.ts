@@ -4,6 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { EngineLab, type EngineName } from '../testbeds/containers/engine-lab.ts'
+import { NODE_FLAGS } from '../testbeds/demo-node.ts'
 import { drillAbsence } from './absence/run-absence.ts'
 import { type Cell, runCell } from './cell.ts'
 import type { CellOptions } from './cell-options.ts'
@@ -14,6 +15,8 @@ import { readFacadeOptions } from './facade/options.ts'
 import { drillFacade } from './facade/run-facade.ts'
 import { playFilesCell } from './files/files-cell.ts'
 import { readFilesOptions } from './files/files-options.ts'
+import { readGpuOptions } from './gpu/options.ts'
+import { drillGpu } from './gpu/run-gpu.ts'
 import { isInside, prepareWorld, runInside } from './isolation.ts'
 import { judge, type Verdict } from './judge.ts'
 import { readOptions } from './options.ts'
@@ -129,8 +132,32 @@ async function overlay(argv: readonly string[]): Promise<number> {
   return ok ? 0 : 1
 }
 
+/** Runs the bundled program, because the sources start too slowly for its figures. */
+async function gpu(argv: readonly string[]): Promise<number> {
+  const options = readGpuOptions(argv)
+  const say = sayer(false)
+  if (options.pack !== undefined) {
+    const { packGpuDrill } = await import('./gpu/pack.ts')
+    say(await packGpuDrill(options.pack))
+    return 0
+  }
+  const { setup } = await import('../testbeds/bundle.ts')
+  const removeBundle = process.env['TESTED_PROGRAM'] === undefined ? await setup() : undefined
+  try {
+    return await drillGpu(
+      options,
+      [process.execPath, ...NODE_FLAGS, process.env['TESTED_PROGRAM'] ?? ''],
+      say,
+    )
+  } finally {
+    await removeBundle?.()
+  }
+}
+
 async function run(what: string | undefined, argv: readonly string[]): Promise<number> {
   switch (what) {
+    case 'gpu':
+      return gpu(argv)
     case 'tasks':
       return drill(readOptions(argv), async (cell: Cell, stage) => judge(await runCell(cell, stage)))
     case 'files':

@@ -1,7 +1,17 @@
-export const USAGE = `npm run drill -- tasks|files|power|results|absence|crowd|facade|overlay|rebirth|trip [options]
+export const GPU_USAGE = `gpu: runs PyTorch and other programs as tasks on this machine's NVIDIA card, and compares them with the same commands by hand
+
+  --only C       only checks whose name contains C; can be repeated
+  --gpu N        index of the card (0)
+  --minutes N    the checks that have not ended by then fail (8)
+  --report FILE  where to write the report (populi-gpu-report.json)
+  --pack FILE    writes the drill as a .tar.xz instead, for a machine without a clone or a network
+`
+
+export const USAGE = `npm run drill -- gpu|tasks|files|power|results|absence|crowd|facade|overlay|rebirth|trip [options]
 
   Tests real nodes with real faults (docs/internals/drills.md).
 
+${GPU_USAGE}
 tasks: causes each fault at each step of a task's life. The default is 12 steps × 9 faults, which take a few minutes
 
   --all         all steps with all faults

@@ -4,7 +4,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 tools=$(cd ../.. && pwd)/node_modules/.cache/python/bin
 launcher=../../src/features/ray/node/launcher.py
-sources=(--config pyproject.toml . "$launcher" ../examples ../testbeds/torch/pause ../testbeds/ray ../../test/e2e/python ../../test/features/mcp)
+sources=(--config pyproject.toml . "$launcher" ../examples ../testbeds/torch/pause ../testbeds/ray ../drill/gpu/programs ../../test/e2e/python ../../test/features/mcp)
 
 if [ "${1-}" = --write ]; then
   "$tools/ruff" check --quiet --fix-only "${sources[@]}"
@@ -16,3 +16,4 @@ fi
 "$tools/python" -m mypy populi "$launcher"
 # PyTorch and Transformers are too large to install for a check of types.
 "$tools/python" -m mypy --python-version 3.11 --ignore-missing-imports ../examples
+"$tools/python" -m mypy --ignore-missing-imports ../drill/gpu/programs
