@@ -102,6 +102,8 @@ export interface TaskCurve {
   readonly curve: MetricCurve | undefined
   /** Why the curve is incomplete or missing. */
   readonly notice: string | undefined
+  /** Why a table, or a metric in it, is left out. */
+  readonly tableFlaw?: string | undefined
 }
 
 export interface SweepRow extends Pick<ListedTask, 'taskId' | 'name' | 'state'> {

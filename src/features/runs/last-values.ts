@@ -28,6 +28,8 @@ export const runValuesSchema = z.object({
   lostBytes: optional(count),
   /** A table has arrived after the task had left the journal, so that a written value may not be the last. */
   lacksTable: optional(z.boolean()),
+  /** Why a table, or a metric in it, is left out. */
+  tableFlaw: optional(text),
   /** A sum of the digests of its words and variables, so that the same change adds the same amount in each member. */
   command: optional(count),
   /** A digest of its code and its other input files, if that is known. */

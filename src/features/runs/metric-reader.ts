@@ -1,4 +1,4 @@
-/** Extracts training metrics from task output, CSV or JSON Lines, and turns each into a curve. */
+/** Extracts training metrics from task output or the rows of a table, and turns each into a curve. */
 
 import { LIMITS, tryOrUndefined } from '../../base/index.ts'
 import type { LastValue } from './last-values.ts'
@@ -20,7 +20,6 @@ type Fields = readonly (readonly [name: string, value: unknown])[]
 const AXES = ['step', 'global_step', 'steps', 'iteration', 'iter', 'epoch']
 const NOT_FINITE = '(?:nan|inf|infinity)'
 const NUMBER = String.raw`[-+]?(?:${NOT_FINITE}\b|(?:(?:[1-9]\d{0,2}(?:,\d{3})+(?!\d)|\d+)\.?\d*|\.\d+)(?:e[-+]?\d+)?)`
-const NOT_FINITE_CELL = new RegExp(`^[-+]?${NOT_FINITE}$`, 'i')
 const LOSS = String.raw`[\w/-]{0,30}loss[\w/-]{0,30}`
 const ACCURACY = String.raw`(?:\w{1,30}[_/-])?acc(?:uracy)?`
 const SPLIT = '(?:(?:train|training|val|valid|validation|eval|test) )?'
@@ -88,24 +87,26 @@ interface Samples {
 
 export class TrainingMetricParser {
   private readonly metrics = new Map<string, Samples>()
-  private readonly rowOf: (line: string) => Row
+  private readonly parsePrinted: (line: string) => Row
   private readonly wanted: string | undefined
-  private columns: readonly string[] | undefined
   private rows = 0
   private lines = 0
 
   /** @param wanted a name in lower case. Without it, only the usual names are read from output, where most numbers are no metrics. */
-  constructor(format: 'output' | 'csv' | 'jsonl', wanted?: string) {
+  constructor(wanted?: string) {
     this.wanted = wanted
-    this.rowOf = {
-      output: buildPrintedRowParser(wanted),
-      jsonl: (line: string) => this.parseFields(listJsonFields(line)),
-      csv: (line: string) => this.parseFields(this.listCsvFields(line)),
-    }[format]
+    this.parsePrinted = buildPrintedRowParser(wanted)
   }
 
-  add(line: string): void {
-    const found = this.rowOf(line)
+  addLine(line: string): void {
+    this.add(this.parsePrinted(line))
+  }
+
+  addRow(fields: Fields): void {
+    this.add(this.parseFields(fields))
+  }
+
+  private add(found: Row): void {
     if (found.length === 0) return
     this.lines++
     const row = new Map(found.map(([name, value]) => [name.toLowerCase(), value]))
@@ -140,30 +141,14 @@ export class TrainingMetricParser {
     )
   }
 
-  private listCsvFields(line: string): Fields {
-    const cells = line.split(/[,;\t]/).map((cell) => cell.trim().replace(/^"(.*)"$/, '$1'))
-    this.columns ??= cells
-    if (this.columns === cells) return []
-    return this.columns.flatMap((name, at): Fields => {
-      const cell = cells[at]
-      if (!Number.isNaN(Number(name))) return []
-      if (cell === '') return [[name, null]]
-      return [[name, !Number.isNaN(Number(cell)) || NOT_FINITE_CELL.test(cell ?? '') ? Number(cell) : cell]]
-    })
-  }
-
   private parseFields(fields: Fields): Row {
     const numbers = fields.filter((field): field is [string, number] => typeof field[1] === 'number')
-    const [isWhole, names] = [
-      fields.every(([, value]) => value !== undefined),
-      numbers.map(([name]) => name.toLowerCase()).filter((name) => !AXES.includes(name)),
-    ]
+    const names = numbers.map(([name]) => name.toLowerCase()).filter((name) => !AXES.includes(name))
     // pandas writes NaN as an empty cell. Lightning also leaves cells empty, but never all of a row, and it has gaps from the start.
     const hasNoGap = (name: string): boolean => this.metrics.get(name)?.values.length === this.rows
     const hasLostLoss = names.every((name) => hasNoGap(name) && !showsDivergence(name))
     const isLost = (name: string): boolean =>
-      isWhole &&
-      (names.length === 0 ? this.metrics.has(name) : hasLostLoss && showsDivergence(name) && hasNoGap(name))
+      names.length === 0 ? this.metrics.has(name) : hasLostLoss && showsDivergence(name) && hasNoGap(name)
     const lost = fields.flatMap(
       ([name, value]): Row => (value === null && isLost(name.toLowerCase()) ? [[name, Number.NaN]] : []),
     )
@@ -207,7 +192,7 @@ function buildPrintedRowParser(wanted: string | undefined): (line: string) => Ro
   }
 }
 
-function listJsonFields(line: string): Fields {
+export function listJsonFields(line: string): Fields {
   // Python writes `NaN` and `Infinity`, which are not valid JSON.
   const json = line.replace(/(?<=: ?)(?:NaN|-?Infinity)\b/g, '1e999')
   const flatten = (object: unknown, path: readonly string[]): Fields =>

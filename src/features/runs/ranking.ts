@@ -24,6 +24,7 @@ export interface RunMetrics extends RunFacts {
   /** `from` is the earlier run that has printed the value. */
   readonly curves: ReadonlyMap<string, LastValue & { readonly from?: RunFacts }>
   readonly notice: string | undefined
+  readonly tableFlaw?: string | undefined
 }
 
 /** The run that has printed the value, which a retry may have carried over. */
@@ -93,13 +94,14 @@ export function rankRuns(
   const hasSeveralCodes = new Set(read.flatMap((run) => findOrigin(run, metric).code ?? [])).size > 1
   const ranked = read
     .map((run): RankedRun => {
-      const { task, curves, notice } = run
+      const { task, curves, notice, tableFlaw } = run
       const { taskId, state, argv, values } = task
       const { last, nanSince, at, from } = curves.get(metric) ?? {}
       const { code } = findOrigin(run, metric)
       const lost = describeLoss(run) ?? (from && describeLoss(from))
       const origin = lost ?? (from && `from task ${from.task.taskId}, which it continues`)
-      const absence = notice ?? (state === 'completed' && metric ? `it has no ${metric}` : undefined)
+      const absence =
+        tableFlaw ?? notice ?? (state === 'completed' && metric ? `it has no ${metric}` : undefined)
       const divergence = describeDivergence(curves)
       const invalid = divergence ?? (nanSince && `not finite since ${nanSince}`)
       return {
@@ -145,8 +147,14 @@ export function listCaveats(
     caveats.push(
       `output is missing of ${formatFirstFew(lacking)}, so ${lacking.length === 1 ? 'it ranks' : 'they rank'} after the complete runs`,
     )
+  const flawed = read.filter(({ tableFlaw }) => tableFlaw !== undefined)
+  if (flawed[0] !== undefined)
+    caveats.push(
+      `values in the tables of ${formatFirstFew(flawed.map(({ task }) => printable(nameOfTask(task))))} are left out: ${flawed[0].tableFlaw}`,
+    )
   const valueless = read.filter(
-    ({ task, curves, notice }) => task.state === 'completed' && !curves.has(metric) && !notice,
+    ({ task, curves, notice, tableFlaw }) =>
+      task.state === 'completed' && !curves.has(metric) && !(notice ?? tableFlaw),
   )
   if (valueless.length > 0 && read.some(({ curves }) => curves.has(metric)))
     caveats.push(

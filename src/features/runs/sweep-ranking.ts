@@ -45,9 +45,10 @@ export async function rankSweeps(control: Control, named: readonly TaskView[], r
         ? by
         : (metrics.find((name) => isSameName(name, by)) ?? by)
   const ranking = rankRuns(read, metric ?? '', request.direction)
-  const unread = read.flatMap(({ task, curves, notice }) =>
-    notice && !curves.has(metric ?? '') ? `task ${task.taskId}: ${notice}` : [],
-  )
+  const unread = read.flatMap(({ task, curves, notice, tableFlaw }) => {
+    const why = tableFlaw ?? notice
+    return why && !curves.has(metric ?? '') ? `task ${task.taskId}: ${why}` : []
+  })
   const unfinished = sweeps.reduce((sum, sweep) => sum + sweep.unfinished, 0)
   return {
     ...ranking,
@@ -129,7 +130,8 @@ class SweepReader {
     const inherited = continued.map((one) =>
       one.metrics.map(([name, value]) => [name, { ...value, from: describe(one) }] as const),
     )
-    return { ...describe(run), notice: run.notice, curves: new Map(mergeValues(run.metrics, ...inherited)) }
+    const { notice, tableFlaw } = run
+    return { ...describe(run), notice, tableFlaw, curves: new Map(mergeValues(run.metrics, ...inherited)) }
   }
 
   private async readWithEarlierRuns(task: TaskView): Promise<void> {

@@ -1,14 +1,16 @@
 /** Reads the metrics of a task from its artifacts, or else from its output. */
 
 import { LIMITS, type TaskId } from '../../base/index.ts'
+import { printable } from '../../base/values/index.ts'
 import type { Client, CoreClient } from '../../node/control/index.ts'
 import type { ARTIFACT_CALLS, ArtifactView } from '../artifacts/spec.ts'
 import { isSameName } from './metric-names.ts'
-import { TrainingMetricParser } from './metric-reader.ts'
+import { listJsonFields, TrainingMetricParser } from './metric-reader.ts'
 import { LineSplitter, readOutput } from './output-reader.ts'
 import type { MetricCurve } from './spec.ts'
 
 type Control = CoreClient & Client<typeof ARTIFACT_CALLS>
+type ReadBytes = (take: (chunk: Uint8Array) => void) => Promise<void>
 type Curves = ReadonlyMap<string, MetricCurve>
 
 export const chooseMetric = (metrics: readonly string[]): string | undefined =>
@@ -23,17 +25,17 @@ interface CurveOptions {
   readonly fetches?: boolean
 }
 
-/** `notice` says why the curves are incomplete or missing. */
+/** `notice` says why the curves are incomplete or missing, and `tableFlaw` why a table or one of its columns is left out. */
 export async function readTaskCurves(
   control: Control,
   taskId: TaskId,
   options: CurveOptions,
-): Promise<{ curves: Curves; notice: string | undefined }> {
+): Promise<{ curves: Curves; notice: string | undefined; tableFlaw?: string | undefined }> {
   const { readsOutput = true, wanted } = options
   const { source, outputBytes, outputBytesKept } = await control.task(taskId)
   if (source === 'history') return { curves: new Map(), notice: 'its output is no longer kept' }
   const { artifacts } = await control.artifacts(taskId, { fetches: options.fetches === true })
-  const { written, others } = await readTables(listTables(artifacts), options, ({ name }, take) =>
+  const { written, others, tableFlaw } = await readTables(listTables(artifacts), options, ({ name }, take) =>
     control.artifact(
       taskId,
       { name },
@@ -42,16 +44,17 @@ export async function readTaskCurves(
     ),
   )
   const fallback = [...others].filter(([name]) => isSameName(name, wanted))
-  if (wanted ? written.has(wanted) : written.size > 0) return { curves: written, notice: undefined }
+  if (wanted ? written.has(wanted) : written.size > 0)
+    return { curves: written, notice: undefined, tableFlaw }
   const tail = { bytes: LIMITS.pageCurveOutputBytesMax }
   const printed = readsOutput
-    ? await parsed('output', options, (take) => readOutput(control, taskId, tail, take))
+    ? await parseLines('output', options, (take) => readOutput(control, taskId, tail, take))
     : []
   const curves = new Map(written)
   for (const [name, curve] of [...printed, ...fallback]) if (!curves.has(name)) curves.set(name, curve)
-  if (!readsOutput) return { curves, notice: 'printed values need the right "output"' }
+  if (!readsOutput) return { curves, notice: 'printed values need the right "output"', tableFlaw }
   const isCut = outputBytes > Math.min(tail.bytes, outputBytesKept)
-  return { curves, notice: isCut ? 'from the end of its output' : undefined }
+  return { curves, notice: isCut ? 'from the end of its output' : undefined, tableFlaw }
 }
 
 export const isTableName = (name: string): boolean => /\.(csv|jsonl)$/.test(name)
@@ -64,28 +67,43 @@ export async function readTables(
   tables: readonly ArtifactView[],
   options: CurveOptions,
   read: (table: ArtifactView, take: (chunk: Uint8Array) => void) => Promise<void>,
-): Promise<{ written: Curves; others: Curves }> {
+): Promise<{ written: Curves; others: Curves; tableFlaw: string | undefined }> {
   const [written, others] = [new Map<string, MetricCurve>(), new Map<string, MetricCurve>()]
+  let tableFlaw: string | undefined
   for (const table of tables) {
     const { name } = table
-    const found = await parsed(name.endsWith('.csv') ? 'csv' : 'jsonl', options, (take) => read(table, take))
+    const readBytes: ReadBytes = (take) => read(table, take)
+    const { found, flaw } = name.endsWith('.csv')
+      ? await parseCsv(options, readBytes)
+      : { found: await parseLines('jsonl', options, readBytes), flaw: undefined }
+    tableFlaw ??= flaw && printable(`${name} ${flaw}`)
     // Skip tables without a loss or step column, because predictions and data sets also contain numbers.
     const isTraining = [...found].some(([metric, { axis }]) => metric.includes('loss') || axis !== 'sample')
     for (const [metric, curve] of found)
       if (isTraining) written.set(written.has(metric) ? `${metric} (${name})` : metric, curve)
       else others.set(metric, curve)
   }
-  return { written, others }
+  return { written, others, tableFlaw }
 }
 
-async function parsed(
-  format: ConstructorParameters<typeof TrainingMetricParser>[0],
+async function parseCsv({ valuesMin, wanted }: CurveOptions, read: ReadBytes) {
+  // Loaded lazily, because every command loads this file.
+  const { readCsvCurves } = await import('./csv-table.ts')
+  const chunks: Uint8Array[] = []
+  await read((chunk) => chunks.push(chunk))
+  return readCsvCurves(Buffer.concat(chunks), wanted, valuesMin)
+}
+
+async function parseLines(
+  format: 'output' | 'jsonl',
   { valuesMin, wanted }: CurveOptions,
-  read: (take: (chunk: Uint8Array) => void) => Promise<void>,
+  read: ReadBytes,
 ): Promise<Curves> {
-  const reader = new TrainingMetricParser(format, wanted)
-  const splitter = new LineSplitter((line) => reader.add(line))
+  const parser = new TrainingMetricParser(wanted)
+  const splitter = new LineSplitter((line) =>
+    format === 'output' ? parser.addLine(line) : parser.addRow(listJsonFields(line)),
+  )
   await read((chunk) => splitter.add(chunk))
   splitter.end()
-  return reader.curves(valuesMin)
+  return parser.curves(valuesMin)
 }

@@ -1,24 +1,28 @@
 import { expect, test } from 'vitest'
 import { LIMITS } from '../../../src/base/index.ts'
-import { NamedNumberParser, TrainingMetricParser } from '../../../src/features/runs/metric-reader.ts'
+import { readCsvCurves } from '../../../src/features/runs/csv-table.ts'
+import {
+  listJsonFields,
+  NamedNumberParser,
+  TrainingMetricParser,
+} from '../../../src/features/runs/metric-reader.ts'
 import { LineSplitter } from '../../../src/features/runs/output-reader.ts'
 
-function curvesOf(
-  format: ConstructorParameters<typeof TrainingMetricParser>[0],
-  text: string,
-  wanted?: string,
-) {
-  const reader = new TrainingMetricParser(format, wanted)
-  const splitter = new LineSplitter((line) => reader.add(line))
+function curvesOf(format: 'output' | 'jsonl', text: string, wanted?: string) {
+  const reader = new TrainingMetricParser(wanted)
+  const splitter = new LineSplitter((line) =>
+    format === 'output' ? reader.addLine(line) : reader.addRow(listJsonFields(line)),
+  )
   for (const piece of text.match(/[\s\S]{1,7}/g) ?? []) splitter.add(Buffer.from(piece))
   splitter.end()
   return reader.curves(wanted ? 1 : 2)
 }
 
-const described = (...given: Parameters<typeof curvesOf>): string =>
-  [...curvesOf(...given)]
-    .map(([name, { axis, points }]) => `${name} by ${axis}: ${points.join(' ')}`)
-    .join('; ')
+const described = (...given: Parameters<typeof curvesOf>): string => formatCurves(curvesOf(...given))
+const readCsv = async (text: string) => (await readCsvCurves(Buffer.from(text), undefined, 1)).found
+
+const formatCurves = (curves: ReturnType<typeof curvesOf>): string =>
+  [...curves].map(([name, { axis, points }]) => `${name} by ${axis}: ${points.join(' ')}`).join('; ')
 
 test.each([
   [
@@ -50,10 +54,10 @@ test.each([
   ['the loss is fine\nfinal loss 0.3\nwrote 3 files\nwrote 4 files', ''],
 ])('the output %j', (text, expected) => expect(described('output', text)).toBe(expected))
 
-test('a CSV file may have a byte order mark, quotes, text and empty cells, but needs a header', () => {
+test('a CSV file may have a byte order mark, quotes, text and empty cells, but needs a header', async () => {
   const text = '\ufeff"Step",loss,val,note\r\n1,3,,a\r\n2,2,5,b\r\n3,1,4,c\r\n'
-  expect(described('csv', text)).toBe('loss by step: 1,3 2,2 3,1; val by step: 2,5 3,4')
-  expect(described('csv', '1,3\n2,2\n3,1\n')).toBe('')
+  expect(formatCurves(await readCsv(text))).toBe('loss by step: 1,3 2,2 3,1; val by step: 2,5 3,4')
+  expect(formatCurves(await readCsv('1,3\n2,2\n3,1\n'))).toBe('')
 })
 
 test('lines of JSON that are broken or no objects are skipped', () => {
@@ -65,7 +69,6 @@ test.each([
   ['output', 'step 1 loss 2\nstep 2 loss 1\nstep 3 loss nan\nstep 4 loss -inf', 'step 3'],
   ['output', 'loss=NaN', 'sample 1'],
   ['output', 'loss=2\nloss=nan\nloss=1', undefined],
-  ['csv', 'epoch,loss\n1,2\n2,nan\n3,', 'epoch 2'],
   ['jsonl', '{"step": 1, "loss": 2}\n{"step": 2, "loss": NaN}', 'step 2'],
 ] as const)('the %s %j has diverged since %s', (format, text, since) =>
   expect(curvesOf(format, text).get('loss')).toHaveProperty('nanSince', since),
@@ -116,10 +119,9 @@ test.each([
     'epoch,loss,acc,lr\n1,0.2,0.9,0.1\n2,,0.1,0.1\n3,,0.1,0.1',
     'epoch 2',
   ],
+  ['after NaN', 'epoch,loss\n1,2\n2,nan\n3,', 'epoch 2'],
   ['a last row with a test result', 'epoch,loss,test_acc\n1,0.3,\n2,0.2,\n2,,0.9', undefined],
   ['rows that take turns', 'step,loss,lr\n1,,0.1\n1,0.3,\n2,,0.1\n2,0.2,\n3,,0.1', undefined],
-])('an empty loss in a CSV file: %s', (_, text, nanSince) => {
-  const parser = new TrainingMetricParser('csv')
-  for (const line of text.split('\n')) parser.add(line)
-  expect(parser.curves(1).get('loss')).toMatchObject({ nanSince })
+])('an empty loss in a CSV file: %s', async (_, text, nanSince) => {
+  expect((await readCsv(text)).get('loss')).toMatchObject({ nanSince })
 })

@@ -1,13 +1,18 @@
 import { expect, test } from 'vitest'
 import { isSameName } from '../../../src/features/runs/metric-names.ts'
-import { TrainingMetricParser } from '../../../src/features/runs/metric-reader.ts'
+import { listJsonFields, TrainingMetricParser } from '../../../src/features/runs/metric-reader.ts'
 import { chooseRankingMetric, listCaveats, rankRuns } from '../../../src/features/runs/ranking.ts'
 import type { TaskView } from '../../../src/node/control/index.ts'
 
 function buildRun(name: string, output: string, state = 'completed', fields = {}) {
-  const format = output.startsWith('epoch,') ? 'csv' : output.startsWith('{"step') ? 'jsonl' : 'output'
-  const parser = new TrainingMetricParser(format, 'precision')
-  for (const line of output.split('\n')) parser.add(line)
+  const parser = new TrainingMetricParser('precision')
+  const lines = output.split('\n')
+  if (output.startsWith('epoch,')) {
+    const [names = [], ...rows] = lines.map((line) => line.split(','))
+    const parseCell = (cell = '') => (cell === '' ? null : /^[\d.-]+$/.test(cell) ? Number(cell) : cell)
+    for (const row of rows) parser.addRow(names.map((name, at) => [name, parseCell(row[at])]))
+  } else if (output.startsWith('{"step')) for (const line of lines) parser.addRow(listJsonFields(line))
+  else for (const line of lines) parser.addLine(line)
   const task = { taskId: '1', name, state, argv: [], ...fields } as unknown as TaskView
   return { task, curves: parser.curves(1), notice: undefined }
 }
@@ -123,7 +128,6 @@ test.each([
   ['epoch,loss,val_loss\n1,0.21,0.1\n2,,\n3,,', undefined],
   ['{"step":1,"val_loss":0.1}\n{"step":2,"val_loss":null}', undefined],
   ['epoch,loss,val_loss\n1,,0.1\n2,0.2,', 0.1],
-  ['epoch,loss,val_loss\n1,0.21,0.1\n2,', 0.1],
 ])('the val_loss of the table %j is %s', (table, value) =>
   expect(rankRuns([buildRun('a', table)], 'val_loss').ranked[0]?.value).toBe(value),
 )

@@ -47,7 +47,7 @@ export class MetricCache {
     const { keepsPoints } = this.init
     const serial = ++this.serial
     try {
-      const { curves, notice } = await readTaskCurves(control, task.taskId, {
+      const { curves, notice, tableFlaw } = await readTaskCurves(control, task.taskId, {
         readsOutput,
         valuesMin: keepsPoints ? 2 : 1,
       })
@@ -56,6 +56,7 @@ export class MetricCache {
           ? curves
           : new Map([...curves].map(([name, curve]) => [name, { ...curve, points: [] }])),
         notice,
+        tableFlaw,
         serial,
         hasFailed: false,
         // A notice without metrics may name a machine that comes back.

@@ -31,8 +31,12 @@ export async function collectSweepTable(
     await readStalest(sources, started)
     unread = started.filter((task) => cache.peek(task, may.output) === undefined).length
     return tasks.map((task) => {
-      const { curves = new Map(), notice } = (may.artifacts ? cache.peek(task, may.output) : undefined) ?? {}
-      return { task, curves, notice }
+      const {
+        curves = new Map(),
+        notice,
+        tableFlaw,
+      } = (may.artifacts ? cache.peek(task, may.output) : undefined) ?? {}
+      return { task, curves, notice, tableFlaw }
     })
   }
   const { read, ranked, metrics, metric, direction, isAssumed, unasked, caveats } = await rankSweeps(

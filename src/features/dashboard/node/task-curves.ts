@@ -77,6 +77,6 @@ async function readTask(
     }
   const readsOutput = may.includes('output')
   const name = readsOutput ? nameWithValues(task) : nameOfTask(task)
-  const { curves, notice, hasFailed } = await cache.read(control, task, readsOutput)
-  return { taskId, name, isFailed: task.state === 'failed', curves, notice, hasFailed }
+  const { curves, notice, tableFlaw, hasFailed } = await cache.read(control, task, readsOutput)
+  return { taskId, name, isFailed: task.state === 'failed', curves, notice, tableFlaw, hasFailed }
 }

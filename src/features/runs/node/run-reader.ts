@@ -85,10 +85,10 @@ export async function parseOutput(
   read: (report: (event: LogEvent) => Promise<void>) => Promise<unknown>,
   wanted?: string,
 ): Promise<PrintedValues> {
-  const [usual, others] = [new TrainingMetricParser('output', wanted), new NamedNumberParser()]
+  const [usual, others] = [new TrainingMetricParser(wanted), new NamedNumberParser()]
   let splitter = new LineSplitter(add)
   function add(line: string): void {
-    usual.add(line)
+    usual.addLine(line)
     others.add(line)
   }
   let lostBytes = 0
@@ -133,14 +133,17 @@ export async function readWrittenValues(
   earlier?: EarlierTables,
 ): Promise<FoundValues> {
   const newer = tables.filter((table) => !earlier?.tables.includes(table))
-  const { written, others } = await readTables(newer, { valuesMin: 1, wanted }, async ({ path }, take) =>
-    take(await readFile(path)),
+  const { written, others, tableFlaw } = await readTables(
+    newer,
+    { valuesMin: 1, wanted },
+    async ({ path }, take) => take(await readFile(path)),
   )
   const hasMore = written.size + others.size >= LIMITS.pageMetricsMax
   const before = earlier?.values ?? NO_VALUES
   return {
     usual: mergeValues(toLastValues(written), before.usual),
     others: mergeValues(toLastValues(others), before.others),
+    ...(tableFlaw && { tableFlaw }),
     ...(hasMore && { hasMore }),
   }
 }

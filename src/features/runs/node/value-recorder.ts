@@ -303,5 +303,6 @@ function selectValues(row: RecordedRun, { by, readsOutput }: ValuesRequest, wasS
     ...(code && { code }),
     ...(command && { command }),
     ...(lacksTable && { lacksTable }),
+    ...(written.tableFlaw && { tableFlaw: written.tableFlaw }),
   }
 }

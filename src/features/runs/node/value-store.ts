@@ -21,10 +21,11 @@ const foundSchema = z.object({
   others: namedValuesSchema,
   /** There were more names than a row holds. */
   hasMore: optional(z.boolean()),
+  tableFlaw: runValuesSchema.shape.tableFlaw,
 })
 export type FoundValues = z.infer<typeof foundSchema>
 
-const rowSchema = runValuesSchema.omit({ metrics: true }).extend({
+const rowSchema = runValuesSchema.omit({ metrics: true, tableFlaw: true }).extend({
   printed: foundSchema,
   written: foundSchema,
   /** The offset in the task's output from which `printed` is. */

@@ -52,7 +52,8 @@ export function MetricCurvesChart({
     { taskIds, metric },
     { pollMs: POLL_MS, isCostly: true, timeoutMs: SLOW_TIMEOUT_MS, isFinal },
   )
-  if (value?.metric === undefined && !saysIfEmpty) return null
+  const hasTableFlaw = value?.tasks.some(({ tableFlaw }) => tableFlaw !== undefined)
+  if (value?.metric === undefined && !saysIfEmpty && !hasTableFlaw) return null
   if (value === undefined)
     return failure === undefined ? <p class="dim">Reading…</p> : <NodeErrorBanner failure={failure} />
   const { tasks, metrics, hasMore } = value
@@ -88,12 +89,12 @@ export function MetricCurvesChart({
         </>
       )}
       <ul class="legend">
-        {tasks.map(({ taskId, name, curve, notice, isFailed }, at) => (
+        {tasks.map(({ taskId, name, curve, notice, tableFlaw, isFailed }, at) => (
           <li key={taskId}>
             <i class={styleOf(at)} />
             <a href={buildDialogLink('task', taskId)}>{name}</a>{' '}
             <span class={curve?.nanSince === undefined ? 'dim' : 'diverged'}>
-              {[lastOf(curve), notice].filter(Boolean).join(', ')}
+              {[lastOf(curve), notice, tableFlaw].filter(Boolean).join(', ')}
             </span>
             {isFailed && <span class="diverged"> failed</span>}
           </li>
