@@ -63,6 +63,8 @@ const LONG_ISOLATED = [
   // Whole nodes in the process of the test, for the effect of each option and setting.
   'test/node/task-options.test.ts',
   'test/settings/**/*.test.ts',
+  // A whole node in the process of the test, whose timers the test fires.
+  'test/node/slow-start.test.ts',
   // Real processes that crash, hang or leave children behind, and real timeouts.
   'test/exec/{command-starter,ending,hanging,losses,orphans,output}.test.ts',
   'test/exec/functions/{hosts,inline}.test.ts',

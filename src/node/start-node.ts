@@ -108,19 +108,19 @@ async function bringUp(
   lifecycle.onStop(() => devices.stop())
   if (config.runsNoCommands) await endSurvivingCommands(composed.guardian.directory, logger)
   const leftovers = config.runsNoCommands ? [] : await startGuardian(composed, lifecycle)
-  // Until the worker has read its journal and taken over the surviving commands, it would answer that their ranks and folders are unknown.
-  const reattached = Promise.withResolvers<void>()
-  node.rpc.gate = reattached.promise
+  // Until the core and the features have read their state, they would answer that tasks, ranks, folders and artifacts are unknown.
+  const stateRead = Promise.withResolvers<void>()
+  node.rpc.gate = stateRead.promise
   await network.start()
   lifecycle.onStop(() => network.stop())
   await listening.add(createPeerListener(network, config), { host: config.peerHost })
   lifecycle.onStop(() => awake.stop())
   await node.start(await executor.proveLeftovers(leftovers))
-  reattached.resolve()
-  node.rpc.gate = undefined
   awake.notice()
   lifecycle.onStop(() => node.stop(lifecycle.stopTimeout(), lifecycle.keepsTasks))
   for (const start of hooks.all('start')) await start()
+  stateRead.resolve()
+  node.rpc.gate = undefined
   gpus.onChanged(() => node.gpusChanged())
   composed.containers.images.onProblem = () => node.membership.refreshRecord()
   gpus.onHiddenUse = (execution) => node.worker.warnOfHiddenGpus(execution)

@@ -32,7 +32,10 @@ export class CheckpointFetcher {
   constructor(init: FilesContext) {
     this.init = init
     this.byName = new NamedCheckpointFetcher(init)
-    init.scheduler.every(POLL_EVERY_MS, () => this.poll())
+  }
+
+  start(): void {
+    this.init.scheduler.every(POLL_EVERY_MS, () => this.poll())
   }
 
   /** Fetches the complete checkpoints of the last ended attempt, if its worker is connected. */

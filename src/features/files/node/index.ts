@@ -160,14 +160,12 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
   }
   const listWrittenFolders = () =>
     new Set(submitter.records().flatMap((one) => (one.folder && mayWriteResults(one) ? one.folder.path : [])))
-  const kept = new KeptFilesManager({
-    ...context,
-    listNeeds: () => ({
-      ...workerFiles.needs(),
-      tasks: openTasks(),
-      unfinished: [...submitter.unfinished().map(({ task }) => task.taskId), ...keeperFiles.offered().keys()],
-      folders: [...listWrittenFolders(), ...keeperFiles.updating],
-    }),
+  const kept = new KeptFilesManager(context)
+  const listNeeds = () => ({
+    ...workerFiles.needs(),
+    tasks: openTasks(),
+    unfinished: [...submitter.unfinished().map(({ task }) => task.taskId), ...keeperFiles.offered().keys()],
+    folders: [...listWrittenFolders(), ...keeperFiles.updating],
   })
   node.rpc.handle(DELETE_SERVER_DATA, async ({ server, hasImage }) => {
     const running = workerFiles.findRunningServer(server)
@@ -219,7 +217,11 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
     },
     admit: (request) => requireMount(host, request),
     start: () => samePath.watchMounts(),
-    onWorkStart: () => receiveLiveFiles(context),
+    onWorkStart: () => {
+      receiveLiveFiles(context)
+      checkpoints.start()
+      kept.start(listNeeds)
+    },
     folders,
     results: {
       wait: async (submission, waiter) => {

@@ -9,7 +9,7 @@ import { findRefusal, requireUsablePeer, resolvePeer } from './file-peers.ts'
 import { LIST_KEPT_FILES } from './messages.ts'
 import { findFolderOwner } from './worker-files.ts'
 
-/** The first cleanup waits until the node has finished starting up. */
+/** The first cleanup leaves the disk to the tasks that begin with the node. */
 const FIRST_POLL_MS = 60_000
 const POLL_EVERY_MS = 3_600_000
 /** Generous, because measuring the size of a large folder is slow. */
@@ -18,10 +18,8 @@ const ALL_COPIES = Number.MAX_SAFE_INTEGER
 /** The delay between a task's end and re-measuring free space. By then its results have usually been downloaded. */
 const MEASURE_AGAIN_MS = 30_000
 
-interface KeptFilesInit extends FilesContext {
-  /** Tasks still need these, so cleanup leaves them alone. */
-  readonly listNeeds: () => Omit<FilesOpRequest<'cleanUp'>, 'copiesMin' | 'clockSpans' | 'caches'>
-}
+/** Lists what tasks still need. A cleanup takes everything else for left over. */
+type ListNeeds = () => Omit<FilesOpRequest<'cleanUp'>, 'copiesMin' | 'clockSpans' | 'caches'>
 
 /** Folders that another feature keeps for tasks, and can make again. */
 export interface TaskCache {
@@ -32,22 +30,30 @@ export interface TaskCache {
 
 export class KeptFilesManager {
   readonly caches: TaskCache[] = []
-  private readonly init: KeptFilesInit
+  private readonly init: FilesContext
+  /** Absent until the node knows its tasks. */
+  private listNeeds: ListNeeds | undefined
   /** The free space that this node advertises in its record; `undefined` until it has been measured. */
   roomBytes: number | undefined
   /** Whether free space may increase: running tasks or unfetched results were using some at the last measurement. */
   private mayGrow = false
   private isMeasuringSoon = false
 
-  constructor(init: KeptFilesInit) {
+  constructor(init: FilesContext) {
     this.init = init
-    const { rpc, scheduler } = init
+    const { rpc } = init
     this.advertise(init.client.spaceWhenEmpty())
     rpc.handle(LIST_KEPT_FILES, (question, from) => {
       const refusal = findRefusal(init, from, false)
       if (refusal !== undefined) throw refusal
       return this.here(question)
     })
+  }
+
+  /** Allows cleanups. Call it once the worker, the submitter and the keeper have read their tasks. */
+  start(listNeeds: ListNeeds): void {
+    const { scheduler } = this.init
+    this.listNeeds = listNeeds
     scheduler.after(FIRST_POLL_MS, () => void this.poll())
     scheduler.every(POLL_EVERY_MS, () => void this.poll())
   }
@@ -59,10 +65,16 @@ export class KeptFilesManager {
     return this.init.rpc.request(peer, LIST_KEPT_FILES, { deletes }, TIMEOUT_MS)
   }
 
-  /** Deletes expired files, and at least `copiesMin` unused copies. @returns the number and size of the deleted copies. */
+  /**
+   * Deletes expired files, and at least `copiesMin` unused copies. Before `start` it deletes nothing. It cannot wait for that, because the
+   * start itself asks for space when it collects results on a full disk.
+   * @returns the number and size of the deleted copies.
+   */
   async cleanUp(copiesMin: number): Promise<NonNullable<StoredFilesView['deleted']>> {
-    const { client, events, listNeeds } = this.init
-    const done = await client.cleanUp({ ...listNeeds(), copiesMin, ...this.describeStorage() })
+    const { client, events } = this.init
+    const needs = this.listNeeds?.()
+    if (needs === undefined) return { copies: 0, bytes: 0 }
+    const done = await client.cleanUp({ ...needs, copiesMin, ...this.describeStorage() })
     for (const cache of this.caches) await cache.delete(done?.caches ?? [])
     for (const execution of done?.results ?? [])
       events.record({

@@ -29,6 +29,8 @@ beforeEach(() => {
   cleanUps = []
   events = []
   nodes = new Map([DESK, ATTIC].map((self) => [self, nodeAt(self, network)]))
+  for (const node of nodes.values())
+    node.start(() => ({ executions: ['7-1-key'], folderIds: ['copy'], tasks: ['9'], unfinished: [] }))
 })
 
 function nodeAt(self: PeerId, network: VirtualNetwork): KeptFilesManager {
@@ -60,7 +62,6 @@ function nodeAt(self: PeerId, network: VirtualNetwork): KeptFilesManager {
       list: () => [...NAMES.keys()].map((peer) => ({ peer })),
     },
     node: { features: { lacks: () => false } },
-    listNeeds: () => ({ executions: ['7-1-key'], folderIds: ['copy'], tasks: ['9'], unfinished: [] }),
     events: { record: (event: never) => events.push(event) },
     client: {
       spaceWhenEmpty: () => undefined,
@@ -115,6 +116,11 @@ it('2 nodes: a node that does not lend itself shows nothing and deletes nothing'
 it('2 nodes: all copies that no command needs are deleted when a user says so', async () => {
   expect(await ask(true)).toMatchObject({ deleted: { copies: 1, bytes: 10 } })
   expect(cleanUps).toMatchObject([{ executions: ['7-1-key'], folderIds: ['copy'], tasks: ['9'] }])
+})
+
+it('1 node: deletes nothing before it knows its tasks, even if a task needs space', async () => {
+  expect(await nodeAt(DESK, new VirtualNetwork(time)).cleanUp(1)).toEqual({ copies: 0, bytes: 0 })
+  expect(cleanUps).toEqual([])
 })
 
 it('1 node: looks every hour, and records results that nobody has fetched in time', async () => {
