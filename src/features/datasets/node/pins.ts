@@ -35,7 +35,7 @@ export class DatasetPins {
 
   /** Asks the submitters which of their tasks have ended. */
   async refresh(): Promise<void> {
-    const { node, clock } = this.host
+    const { node, clock, clockHistory } = this.host
     const isEnded = new Map<string, boolean>()
     const bySubmitter = Map.groupBy(this.store.listPins(), (pin) => pin.replace(/ .*/, '') as PeerId)
     const ask = async ([peer, pins]: readonly [PeerId, string[]]): Promise<void> => {
@@ -46,7 +46,7 @@ export class DatasetPins {
     await Promise.allSettled([...bySubmitter].map(ask))
     const now = clock.wall()
     this.store.updatePins((pin, atUnixMs) => {
-      if (isEnded.get(pin) ?? now - atUnixMs > LIMITS.datasetPinMsMax) return undefined
+      if (isEnded.get(pin) ?? clockHistory.measureAge(atUnixMs) > LIMITS.datasetPinMsMax) return undefined
       return isEnded.has(pin) && now - atUnixMs > RENEW_MS ? now : atUnixMs
     })
   }
