@@ -4,6 +4,8 @@ import { join } from 'node:path'
 
 /** `install.sh` makes it. */
 export const PYTHON = join(import.meta.dirname, '../../node_modules/.cache/python/bin/python')
+/** `install.sh` installs the packages with it. */
+export const UV = join(import.meta.dirname, '../../node_modules/.cache/uv/bin/uv')
 
 /** Puts `program` into `folder` as `populi`. Its pools get no environment, because the workers have this Python. @returns a `PATH` that finds it. */
 export async function pathWithProgram(folder: string, program: string): Promise<string> {

@@ -16,16 +16,34 @@ interface UvCall {
   readonly isVague: boolean
 }
 
-const CHOICE_WITH_VALUE = /^--(package|extra|no-extra|group|no-group|only-group)$/
-const CHOICE = /^--(all-(extras|groups|packages)|no-default-groups|(no-|only-)?dev)$/
-const HARMLESS_WITH_VALUE = /^(-w|--with|--env-file|--color)$/
-const HARMLESS = /^(-[qv]+|-m|--(quiet|verbose|module|no-progress|no-env-file|offline))$/
-const OTHER_WITH_VALUE =
-  /^(-[pifPC]|--(python|with-editable|index|default-index|(extra-)?index-url|find-links|cache-dir|config-file))$/
+/** The options of `uv run` and `uv sync` in uv 0.14 that take a value. A test compares them with uv's own list. */
+export const UV_OPTIONS_WITH_VALUE: ReadonlySet<string> = new Set(
+  `-C -P -f -i -p -w --allow-insecure-host --cache-dir --color --config-file --config-setting --config-settings-package
+  --default-index --directory --env-file --exclude-newer --exclude-newer-package --extra --extra-index-url --find-links
+  --fork-strategy --group --index --index-strategy --index-url --keyring-provider --link-mode --max-recursion-depth
+  --no-binary-package --no-build-isolation-package --no-build-package --no-editable-package --no-extra --no-group
+  --no-install-package --no-sources-package --only-group --only-install-package --output-format --package --prerelease
+  --prerelease-package --preview-features --project --python --python-platform --python-preference --refresh-package
+  --reinstall-package --resolution --tls-ca-store --upgrade-group --upgrade-package --variants-target --with
+  --with-editable --with-requirements`.split(/\s+/),
+)
+const CHOICE =
+  /^--(package|(no-)?extra|(no-|only-)?(group|dev)|all-(extras|groups|packages)|no-default-groups)$/
+/** These change nothing about which packages uv installs. */
+const HARMLESS =
+  /^(-[qvm]|--(quiet|verbose|module|color|no-progress|(no-)?env-file|offline|link-mode|compile-bytecode))$/
 const WITHOUT_LOCK = /^(-s|--(script|no-project|no-sync|with-requirements))$/
 const FRAMEWORK = /(^|,)\s*(torch|jax|tensorflow)/
 /** A variable of the shell or of make, or a placeholder of an array. */
 const COMPUTED = /[$`{]/
+
+/** Removes the first option from `words`. Of `-qp3.12`, that is `-q`. @returns its name, and a value in the same word. */
+function takeOption(words: string[]): [string, string | undefined] {
+  const word = words.shift() ?? ''
+  const [, name = '', tail] = /^(-\w)=?(.+)$/s.exec(word) ?? /^([^=]*)(?:=(.*))?$/s.exec(word) ?? []
+  if (tail !== undefined && /^-\w$/.test(name) && !UV_OPTIONS_WITH_VALUE.has(name)) words.unshift(`-${tail}`)
+  return [name, tail]
+}
 
 /** @param words of one simple command. */
 function readCall(words: readonly string[], entered: readonly string[]): UvCall | undefined {
@@ -34,18 +52,16 @@ function readCall(words: readonly string[], entered: readonly string[]): UvCall 
   let [verb, usesLock, isVague] = ['', true, false]
   const rest = start < 0 ? [] : words.slice(start + 1)
   while (rest.length > 0 && (verb === '' || (rest[0]?.startsWith('-') && rest[0] !== '--'))) {
-    const [, name = '', given] = /^([^=]*)(?:=(.*))?$/s.exec(rest.shift() ?? '') ?? []
-    const takeValue = (): string => given ?? rest.shift() ?? ''
+    const [name, given] = takeOption(rest)
+    const value = UV_OPTIONS_WITH_VALUE.has(name) ? (given ?? rest.shift() ?? '') : undefined
     if (!name.startsWith('-')) verb = name
-    else if (name === '--directory') folders.push(takeValue())
-    else if (name === '--project') project.push(takeValue())
+    else if (name === '--directory') folders.push(value ?? '')
+    else if (name === '--project') project.push(value ?? '')
     else if (name === '--frozen' || name === '--locked') flags.push(name)
-    else if (CHOICE_WITH_VALUE.test(name)) choices.push(`${name}=${takeValue()}`)
-    else if (CHOICE.test(name)) choices.push(name)
-    else if (HARMLESS_WITH_VALUE.test(name)) usesLock = !FRAMEWORK.test(takeValue()) && usesLock
+    else if (CHOICE.test(name)) choices.push(value === undefined ? name : `${name}=${value}`)
+    else if (name === '-w' || name === '--with') usesLock &&= !FRAMEWORK.test(value ?? '')
     else if (WITHOUT_LOCK.test(name)) usesLock = false
     else if (!HARMLESS.test(name)) isVague = true
-    if (OTHER_WITH_VALUE.test(name)) takeValue()
   }
   if (verb !== 'run' && verb !== 'sync') return undefined
   const isPlain = (word: string): boolean => !COMPUTED.test(word)
