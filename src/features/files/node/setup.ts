@@ -23,6 +23,8 @@ import { SETUP_RUNNING_MARKER, STATE_FOLDER_NAME, setupFileOf } from '../core/in
 
 /** What an automatic setup records when it has failed: it has ended, and runs again before the next command. */
 const FAILED_STATE = '0'.repeat(64)
+/** A file in a `.venv` that a setup has made, with the state of that setup. */
+const VENV_STATE = '.populi-state'
 
 /** Runs the setup, then execs the command. The setup gets no stdin and prints to stderr, leaving stdin and stdout to the command.
  * Poetry and Pipenv install into the copy, where no task with another lock file changes the packages. */
@@ -30,6 +32,15 @@ const SCRIPT = `${CONTAINER_CHANGES_SCRIPT}
 printf 'populi: setup: %s\\n' "$POPULI_SETUP" >&2
 echo ${SETUP_RUNNING_MARKER} > "$POPULI_SETUP_FILE"
 sync "$POPULI_SETUP_FILE" 2>/dev/null
+# pip and Poetry remove no package, so a .venv that a setup has made serves only the files that it was made from.
+populi_venv=$POPULI_SETUP_FOLDER/.venv
+[ -n "$POPULI_SETUP_AUTOMATIC" ] || [ ! -f "$populi_venv/${VENV_STATE}" ] ||
+  [ "$(cat "$populi_venv/${VENV_STATE}")" = "$POPULI_SETUP_STATE" ] || rm -rf "$populi_venv"
+[ -z "$POPULI_SETUP_AUTOMATIC" ] && [ ! -e "$populi_venv" ] || populi_venv=
+mark_venv() {
+  [ -z "$populi_venv" ] || [ -L "$populi_venv" ] || [ ! -f "$populi_venv/pyvenv.cfg" ] ||
+    echo "$POPULI_SETUP_STATE" > "$populi_venv/${VENV_STATE}"
+}
 [ -z "$POPULI_SETUP_REPEAT" ] || mark_start 2>/dev/null
 (
   [ -z "$POPULI_SETUP_NO_GPUS" ] || export CUDA_VISIBLE_DEVICES= HIP_VISIBLE_DEVICES= ROCR_VISIBLE_DEVICES=
@@ -37,6 +48,7 @@ sync "$POPULI_SETUP_FILE" 2>/dev/null
   cd "$POPULI_SETUP_FOLDER" && eval "$POPULI_SETUP"
 ) </dev/null >&2 || {
   code=$?
+  mark_venv
   # npm has exit codes above 128 of its own, so only those of SIGINT, SIGKILL and SIGTERM count as an interruption.
   case $POPULI_SETUP_AUTOMATIC:$code in :* | *:130 | *:137 | *:143)
     [ $code -ge 128 ] || : > "$POPULI_SETUP_FILE"
@@ -48,6 +60,7 @@ sync "$POPULI_SETUP_FILE" 2>/dev/null
   [ "$POPULI_SETUP_AUTOMATIC" != update ] || rm -rf "$POPULI_SETUP_FOLDER/node_modules"
   POPULI_SETUP_STATE=${FAILED_STATE} POPULI_SETUP_REPEAT=
 }
+mark_venv
 if [ -n "$POPULI_SETUP_REPEAT" ] && list_changes "$POPULI_SETUP_FOLDER" 2>/dev/null | read -r _; then
   echo 'populi: the setup will run before every command, because a container keeps nothing outside the folder' >&2
   POPULI_SETUP_STATE=$POPULI_SETUP_REPEAT
