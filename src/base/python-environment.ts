@@ -25,6 +25,15 @@ const indexSchema = z.object({
 export const pythonEnvironmentSchema = z.object({
   /** Its folder on the machine where the task was typed. Absent if a setup or a launcher installs the packages. */
   prefix: optional(path),
+  /** `prefix` is the path of a Python program that belongs to no environment, such as the system's or one of pyenv. */
+  isInterpreter: optional(z.boolean()),
+  /** The version of its Python and that Python's folders for packages, in their order, if `prefix` does not tell them. */
+  sites: optional(
+    z.object({
+      python: z.string().regex(/^3\.\d{1,3}t?$/),
+      folders: z.array(path).max(LIMITS.environmentIndexesMax),
+    }),
+  ),
   /** Its path in the uploaded folder, or that of the environment which a setup makes. */
   inside: optional(path),
   /** `--environment` has named it. */
@@ -57,6 +66,10 @@ export const pythonEnvironmentSchema = z.object({
       flags: z.array(z.string()),
       isFixed: z.boolean(),
     }),
+  ),
+  /** The projects whose `.venv` uv keeps in the copy, as the command's folder leads to it, and the options for `uv sync`. */
+  uvProjects: optional(
+    z.array(z.object({ venv: path, options: z.array(z.string()) })).max(LIMITS.namedPathsMax),
   ),
   /** Set by the node: the path dependencies of that lock file which are not editable. */
   builtFolders: optional(

@@ -2,13 +2,13 @@
 import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
-import { PYTHON } from '../../bootstrap/python/environment.ts'
+import { PYTHON, UV } from '../../bootstrap/python/environment.ts'
 import { writeWheel } from '../../bootstrap/release/wheel.ts'
 import { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
 import { NIGHTLY } from '../nightly.ts'
-import { BareWorker } from './support/bare-worker.ts'
+import { BareWorker, SYSTEM_PATH } from './support/bare-worker.ts'
 import { untilConnected } from './support/conditions.ts'
 import { canRunLaptopAndDesk } from './support/laptop-and-desk.ts'
 import { buildWheel, PackageIndex } from './support/package-index.ts'
@@ -328,6 +328,63 @@ describe.runIf(canRunLaptopAndDesk())('a worker that has none of the packages', 
     const user = mesh.openShell()
     await user.does(`mkdir -p ~/.config/uv; printf '[[index]]\\nurl = "${index.url}"' >~/.config/uv/uv.toml`)
     expect(await user.out(`$RUN -- uv run -q --no-project --with tiny==7 tiny`)).toBe('tiny 7')
+  })
+
+  describe('the packages are those of home', () => {
+    const HAS = `python3 -c 'import importlib.util as u; print(*[n for n in ("jax", "tiny") if u.find_spec(n)], ".")'`
+    const openUvProject = async (url: string) => {
+      const variables = { UV_DEFAULT_INDEX: url, UV_PYTHON_DOWNLOADS: 'never' }
+      const user = mesh.openShell({ ...variables, PATH: `${SYSTEM_PATH}:${dirname(UV)}` })
+      await user.does('git init -q; uv init -q --bare; uv add -q jax==1 tiny==1')
+      return user
+    }
+
+    it('after `uv remove`, and after a task that has installed more', async () => {
+      using index = await new PackageIndex().start()
+      const user = await openUvProject(index.url)
+      const run = `$RUN -- uv run -q ${HAS}`
+      expect(await user.out(`${run}; uv remove -q tiny; ${run}`)).toBe('jax tiny .\njax .')
+      const extra = `uv add -q --no-sync --optional more tiny==1; $RUN -- uv run -q --extra more ${HAS}`
+      expect(await user.out(`${extra}; ${run}`)).toBe('jax tiny .\njax .')
+      const array = `populi submit --on desk --keeper here --files --grid x=1 -- uv run -q ${HAS}`
+      const logs = `id=$(${array}); populi wait -q $id; populi logs --members $id 2>/dev/null`
+      expect(await user.out(`$RUN -- uv run -q --extra more true; ${logs}`)).toMatch(/jax \.$/)
+    })
+
+    it('in a script that names a .venv which uv has made for an earlier task', async () => {
+      using index = await new PackageIndex().start()
+      const user = await openUvProject(index.url)
+      await user.does(`$RUN -- uv run -q true; uv pip install -q tiny==2; echo .venv/bin/tiny >go.sh`)
+      expect(await user.out('$RUN -- sh go.sh')).toBe('tiny 2')
+    })
+
+    it('after a package has left the requirements of a setup', async () => {
+      using index = await new PackageIndex().start()
+      const user = mesh.openShell()
+      const setup = `python3 -m venv --without-pip .venv && ${PIP} --index-url ${index.url} -r requirements.txt`
+      await user.does(`echo 'setup = "${setup}"' >populi.project.toml`)
+      const run = (names: string) => user.out(`printf '${names}' >requirements.txt; $RUN -- .venv/bin/${HAS}`)
+      expect([await run('jax==1\\ntiny==1'), await run('jax==1')]).toEqual(['jax tiny .', 'jax .'])
+    })
+
+    it('after `pip install --user` and `pip uninstall`, while the worker has others in ~/.local', async () => {
+      using index = await new PackageIndex().start()
+      const user = mesh.openShell({ PIP_INDEX_URL: index.url, PIP_BREAK_SYSTEM_PACKAGES: '1' })
+      const site = await user.out('cd; realpath -m --relative-to . $(python3 -m site --user-site)')
+      mesh.account.sh(`mkdir -p ${site}; echo 'def main(): print("tiny of desk")' >${site}/tiny.py`)
+      onTestFinished(() => void mesh.account.sh(`rm ${site}/tiny.py`))
+      expect(await user.does(`$RUN -- ${SHOW}`)).toMatchObject({ out: 'tiny of desk', err: '' })
+
+      await user.does('python3 -m pip install -q --user jax==1 tiny==3')
+      await user.does(`printf '#!/usr/bin/python3\\nimport pip, tiny; tiny.main()' >a.py; chmod +x a.py`)
+      for (const command of ['python3 a.py', '/usr/bin/python3 a.py', './a.py', 'tiny'])
+        expect(await user.out(`PATH=$PATH:~/.local/bin; $RUN -- ${command}`)).toBe('tiny 3')
+      const lib = `mkdir ../lib; cp -r $(${PYTHON} -c 'import cloudpickle as c; print(c.__path__[0])') ../lib`
+      const pool = `import populi, tiny; populi.Executor(1, on="desk").submit(tiny.main).result()`
+      const path = `../lib:${join(import.meta.dirname, '../../bootstrap/python')}`
+      expect(await user.out(`${lib}; PYTHONPATH=${path} python3 -Bc '${pool}'`)).toBe('tiny 3')
+      expect(await user.out(`python3 -m pip uninstall -qy tiny; $RUN -- ${HAS}`)).toBe('jax .')
+    })
   })
 
   it('runs a command as before if the index is out of reach, and says what differs', async () => {

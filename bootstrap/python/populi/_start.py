@@ -29,10 +29,10 @@ _READ_START = "import json, sys; start = json.load(sys.stdin); exec(start['code'
 
 
 def find_environment() -> str | None:
-    """The folder of this process's virtual environment or conda environment, if it has one."""
+    """The folder of this process's virtual environment or conda environment, or else its Python."""
     prefix = Path(sys.prefix)
     is_one = (prefix / "pyvenv.cfg").exists() or (prefix / "conda-meta").exists()
-    return sys.prefix if is_one else None
+    return sys.prefix if is_one else sys.executable or None
 
 
 def command(python: str | Sequence[str] | None, folder: Json | None) -> list[str]:

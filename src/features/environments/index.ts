@@ -14,7 +14,7 @@ export const environmentsFeature = defineFeature({
     {
       ...COMMON,
       flag: '--environment <folder>',
-      help: 'the command gets the packages of this virtual environment or conda environment (default: with --files, the one whose program it names)',
+      help: 'the command gets the packages of this virtual environment, conda environment or Python program (default: with --files, the one whose program it names)',
       field: 'environment.isNamed',
     },
     {
@@ -32,11 +32,11 @@ export const environmentsFeature = defineFeature({
     const found = await findEnvironment(cli.io, request, environment, (more) => notices.push(...more))
     const { withNodePackages } = await import('./cli/node-packages.ts')
     let whole = withNodePackages(found ? { ...request, environment: found } : request)
-    if (found?.tools)
-      whole = (await import('./cli/uv-lock.ts')).withUvLock(
-        { cwd: absolutePath(cli.io, '.'), env: cli.io.env },
-        whole,
-      )
+    if (found?.tools) {
+      const { withUvLock, withUvProjects } = await import('./cli/uv-lock.ts')
+      const shell = { cwd: absolutePath(cli.io, '.'), env: cli.io.env }
+      whole = withUvLock(shell, withUvProjects(shell, whole))
+    }
     const { resources } = request.demand ?? {}
     if (whole.environment && resources?.gpus) {
       const asked = {

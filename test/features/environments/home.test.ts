@@ -3,7 +3,16 @@
 
 import { execSync, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { chmodSync, mkdirSync, mkdtempSync, realpathSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  realpathSync,
+  rmSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
@@ -16,6 +25,7 @@ import { addUvIndexes, restoreCredentials } from '../../../src/features/environm
 import {
   installedSchema,
   listPlatforms,
+  listVersions,
   localPackagesSchema,
   parseDigest,
 } from '../../../src/features/environments/core/installed.ts'
@@ -24,6 +34,7 @@ import { EnvironmentRecorder } from '../../../src/features/environments/node/hom
 import { ACTIVATION_GUARD, writeLayer } from '../../../src/features/environments/node/layer.ts'
 import { pack, unpack } from '../../../src/features/environments/node/packing.ts'
 import { withUrlSecrets } from '../../../src/features/environments/node/url-secrets.ts'
+import { applyRetryChanges } from '../../../src/node/submitter/retry-changes.ts'
 
 const SITE = 'lib/python3.12/site-packages'
 let root: string
@@ -168,6 +179,95 @@ test.each([
   })
   const found = await find('bash s/a.sh')
   expect([found?.prefix, found?.scriptPath]).toEqual([prefix && join(root, prefix), scriptPath])
+})
+
+/** A shim of pyenv whose Python has these packages. It logs each call. */
+function writePyenv(...packages: string[]) {
+  const site = `pyenv/versions/3.12/${SITE}`
+  const answer = `printf 'cpython\\t3.12\\t%s\\t%s\\t%s' ${root}/pyenv/versions/3.12 ${root}/.local/${SITE} ${root}/${site}`
+  write({
+    'pyenv/shims/python3': `#!/bin/sh\necho >>${root}/asked\n${answer}\n`,
+    'pyenv/shims/torchrun': '',
+    'pyenv/shims/node': '',
+    'pyenv/versions/3.12/bin/torchrun': '',
+    ...Object.fromEntries(packages.map((one) => [`${site}/${one}.dist-info/METADATA`, ''])),
+  })
+  chmodSync(join(root, 'pyenv/shims/python3'), 0o755)
+  return { PATH: `${root}/pyenv/shims:/usr/bin:/bin` }
+}
+
+test.each([
+  ['python3 a.py', true, true],
+  ['sh -c cd&&python3', true, true],
+  ['torchrun a.py', true, true],
+  ['node a.js', false, true],
+  ['./plain.sh', false, false],
+  ['grep python3 a.py', false, false],
+  ['python3 -m pip install six', false, false],
+])('with pyenv, `%s` gets its packages: %s, and starts it: %s', async (line, isGiven, isAsked) => {
+  const found = await find(line, writePyenv('idna-3.7'))
+  expect([found?.isInterpreter ?? false, existsSync(join(root, 'asked'))]).toEqual([isGiven, isAsked])
+})
+
+test('a Python that has only pip is not recorded, and a package of the user hides one of pyenv', async () => {
+  expect(await find('python3', writePyenv('pip-24.0'))).toBeUndefined()
+  write({ [`.local/${SITE}/idna-3.7.dist-info/METADATA`]: '' })
+  const found = (await find('python3', writePyenv('idna-3.4', 'six-1.16.0'))) ?? {}
+  const { packages = '' } = await new EnvironmentRecorder(Date.now).record(found, undefined)
+  expect(listVersions(unpack(installedSchema, packages))).toEqual({
+    python: '3.12',
+    idna: '3.7',
+    pip: '24.0',
+    six: '1.16.0',
+  })
+})
+
+test('a retry in a shell without an active environment keeps the old one', async () => {
+  const old = { ...buildRequest('python3 a.py'), environment: await find('python3', activated()) }
+  const changes = {
+    ...buildRequest('python3 b.py'),
+    environment: await find('python3', writePyenv('idna-3.7')),
+  }
+  expect(applyRetryChanges([], old, changes).environment).toEqual(old.environment)
+})
+
+const OF_APT = '/usr/lib/python3/dist-packages'
+
+test.runIf(existsSync(`${OF_APT}/pip`))(
+  "of the system's packages, those that the user's need are recorded",
+  async () => {
+    const METADATA = 'Requires-Dist: pip>=1\nRequires-Dist: wheel; extra == "dev"\n'
+    write({ [`.local/${SITE}/mine-1.dist-info/METADATA`]: METADATA })
+    const sites = { python: '3.12', folders: [join(root, '.local', SITE), OF_APT] }
+    const environment = { prefix: '/usr/bin/python3', isInterpreter: true, sites }
+    const { packages = '' } = await new EnvironmentRecorder(Date.now).record(environment, undefined)
+    expect(unpack(installedSchema, packages).packages.map(({ name }) => name)).toEqual(['mine', 'pip'])
+  },
+)
+
+test('a conda environment has the packages of `pip install --user` too', async () => {
+  write({
+    'base/bin/python': `#!/bin/sh\nprintf 'cpython\\t3.12\\t${root}/base\\t${root}/.local/${SITE}'\n`,
+    [`.local/${SITE}/idna-3.7.dist-info/METADATA`]: '',
+  })
+  chmodSync(join(root, 'base/bin/python'), 0o755)
+  const found = (await find('../base/bin/python')) ?? {}
+  const { packages = '' } = await new EnvironmentRecorder(Date.now).record(found, undefined)
+  expect(unpack(installedSchema, packages)).toMatchObject({ conda: [], packages: [{ name: 'idna' }] })
+})
+
+test('only the first task of a shared copy removes packages from its .venv', () => {
+  const uv = `if [ $1 = sync ]; then printf ' - old==1\\n - six==1\\n + six==2\\n' >&2; else echo "$6" >>removed; fi`
+  const searchPath = `${writeTool('uv', uv).PATH}:/usr/bin:/bin`
+  const activation = { searchPath, first: [], last: [], variables: {}, entries: [] }
+  const counts = ['a', 'a', 'b', '', 'b'].map((sharingKey) => {
+    const prune = { projects: [{ venv: '.venv', options: [] }], sharingKey }
+    const { argv, env } = activate({ argv: ['grep', '-cx', 'old', 'removed'], env: {} }, activation, {
+      prune,
+    })
+    return Number(spawnSync(argv[0] ?? '', argv.slice(1), { env, cwd: join(root, 'p') }).stdout)
+  })
+  expect(counts).toEqual([1, 1, 2, 3, 4])
 })
 
 test('a script gets the environment that Poetry keeps elsewhere', async () => {

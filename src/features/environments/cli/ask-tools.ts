@@ -4,6 +4,7 @@ import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { tryOrUndefined } from '../../../base/index.ts'
 import type { CliIo } from '../../../cli/index.ts'
+import { UV_SYNC_PLAN } from '../core/uv-calls.ts'
 import { readSmallText } from './command-words.ts'
 
 export type Shell = Pick<CliIo, 'cwd' | 'env'>
@@ -29,16 +30,8 @@ export const askTool = (shell: Shell, argv: readonly string[]): string | undefin
   runTool(shell, argv)?.stdout.trim().split('\n').at(-1)
 
 /** Whether `uv run` would install everything that the project's environment has here. It changes nothing. */
-export function isCoveredByLock(shell: Shell, launcher: readonly string[] = []): boolean {
-  const choices = launcher.join(' ').match(/--((package|extra|group)[ =]\S+|all-(extras|packages))/g) ?? []
-  const options = [
-    '--dry-run',
-    '--frozen',
-    '--offline',
-    '--color=never',
-    ...choices.flatMap((one) => one.split(' ')),
-  ]
-  const plan = runTool(shell, ['uv', 'sync', ...options])?.stderr
+export function isCoveredByLock(shell: Shell, choices: readonly string[]): boolean {
+  const plan = runTool(shell, ['uv', ...UV_SYNC_PLAN, ...choices])?.stderr
   if (plan === undefined) return false
   const changes = Array.from(plan.matchAll(/^ ([+-]) ([\w.-]+)/gm), ([, sign, name]) => ({ sign, name }))
   return changes.every(({ name }) => changes.some((one) => one.sign === '+' && one.name === name))

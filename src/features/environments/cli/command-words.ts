@@ -3,7 +3,9 @@
 import { existsSync, statSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { LIMITS, tryOrUndefined } from '../../../base/index.ts'
+import type { RunRequest } from '../../../node/control/index.ts'
 import { readForeignText } from '../../../node/text-files/index.ts'
+import { listUvCalls } from '../core/uv-calls.ts'
 
 const MAKEFILES = ['GNUmakefile', 'makefile', 'Makefile']
 
@@ -61,3 +63,13 @@ export function listCommandWords(argv: readonly string[], cwd: string): CommandW
   }
   return { words: [...words], folders: [...folders], scripts }
 }
+
+export const listSetupWords = (folder: RunRequest['folder']): readonly string[] =>
+  folder?.setup ? listCommandWords([folder.setup.run], folder.path).words : []
+
+/** Each call has the folder from which uv looks for its project. */
+export const locateUvCalls = (argv: readonly string[], cwd: string) =>
+  listUvCalls(argv, listCommandWords(argv, cwd).scripts).map((call) => ({
+    ...call,
+    start: resolve(cwd, ...call.folders),
+  }))

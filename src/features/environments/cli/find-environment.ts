@@ -1,6 +1,6 @@
 /** Finds the Python environment that a command would have in the user's shell. */
 
-import { existsSync, realpathSync } from 'node:fs'
+import { existsSync, realpathSync, statSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import {
@@ -21,9 +21,12 @@ import {
   type CommandWords,
   listCommandWords,
   listMeanings,
+  listSetupWords,
+  locateUvCalls,
   readSmallText,
   splitWords,
 } from './command-words.ts'
+import { askInterpreter, findInterpreter, hasOwnPackages, hasUserPackages } from './find-interpreter.ts'
 import { type IndexSearch, readIndexes, readUvIndexes } from './indexes.ts'
 
 /** These start no other program, so they need not wait for a build. */
@@ -33,6 +36,9 @@ const WITHOUT_PYTHON =
 const INSTALLER =
   /(^|\/)(uv|poetry|pipenv|pdm|hatch|pixi|conda|mamba|micromamba|\.?venv(\/bin\/.*)?|pyvenv\.cfg|virtualenv)$/
 const PRINT_PREFIX = ['python', '-c', 'import sys; print(sys.prefix)']
+
+export const findInstaller = (words: readonly string[]): string | undefined =>
+  words.find((word) => INSTALLER.test(word))
 
 const isEnvironment = (folder: string | undefined): folder is string =>
   folder !== undefined &&
@@ -57,9 +63,9 @@ export async function findEnvironment(
   const cwd = absolutePath(io, '.')
   const shell = { cwd, env: io.env }
   const command = listCommandWords(argv, cwd)
-  const ofSetup = folder?.setup ? listCommandWords([folder.setup.run], folder.path).words : []
+  const ofSetup = listSetupWords(folder)
   const words = [...command.words, ...ofSetup]
-  const installer = ofSetup.find((word) => INSTALLER.test(word))
+  const installer = findInstaller(ofSetup)
   if (installer !== undefined && named !== undefined)
     throw new CodedError('environment.setup_installs', { word: basename(installer), path: named })
   const tools = ENVIRONMENT_TOOLS.filter((tool) => words.includes(tool))
@@ -82,13 +88,17 @@ export async function findEnvironment(
       ? [askTool(shell, [...launcher, ...PRINT_PREFIX])].find(isEnvironment)
       : undefined
   const usesUvRun = isOpen && asked === undefined && words.includes('uv') && words.includes('run')
-  const ofUv = usesUvRun ? findUvEnvironment(shell, project) : undefined
-  const prefix =
+  const { start = cwd, choices = [] } = (usesUvRun && locateUvCalls(argv, cwd).at(-1)) || {}
+  const uvShell = { ...shell, cwd: start }
+  const ofUv = usesUvRun ? findUvEnvironment(uvShell, findProject(start)) : undefined
+  const chosen =
     named !== undefined
       ? resolve(cwd, named)
       : (asked ??
         (isLeftToTool && !installsItself ? undefined : findByWords(shell, argv, { ...command, words })) ??
-        (ofUv && (words.includes('--no-sync') || !isCoveredByLock(shell, launcher)) ? ofUv : undefined))
+        (ofUv && (words.includes('--no-sync') || !isCoveredByLock(uvShell, choices)) ? ofUv : undefined))
+  const mayRunPython = isOpen && tools.length === 0 && !launcher && !WITHOUT_PYTHON.test(argv[0] ?? '')
+  const { prefix, root, ...ofPython } = describePython(shell, chosen, mayRunPython ? command.words : [])
   const python = tools.includes('uv') && { python: readUvPython(project) }
   const search = { env: { ...io.env, ...env }, given: Object.keys(given), warn }
   const uvIndexes = tools.includes('uv') && readUvIndexes(search, [cwd, project])
@@ -100,7 +110,7 @@ export async function findEnvironment(
   }
   // Beside a recorded environment, only a launcher in a script needs its program.
   const needed = tools.filter((tool) => !(asked && tool === launcher?.[0]))
-  const inside = toInside(prefix)
+  const inside = ofPython.isInterpreter ? undefined : toInside(prefix)
   // Only such an environment has its place in the copy too.
   const isInCopy = inside !== undefined && !inside.includes('/') && existsSync(join(prefix, 'pyvenv.cfg'))
   const isDropped = (asked ?? named) !== undefined && launcher !== undefined
@@ -108,6 +118,7 @@ export async function findEnvironment(
   const otherActivations = named === undefined ? listOtherActivations(shell, prefix, argv, command) : []
   return {
     prefix,
+    ...ofPython,
     inside,
     ...(named !== undefined && { isNamed: true }),
     ...(prefix === ofUv && { isOfUv: true }),
@@ -121,8 +132,34 @@ export async function findEnvironment(
     ...(otherActivations.length > 0 && { otherActivations }),
     ...(!isInCopy && findHomePaths(shell, prefix, argv, { ...command, words })),
     ...(needed.includes('uv') && uvIndexes),
-    ...readIndexes(search, prefix, [cwd, project]),
+    ...readIndexes(search, root ?? prefix, [cwd, project]),
   }
+}
+
+/**
+ * @param chosen an environment, or a Python program that the user has named. Without it, `words` may name one.
+ * @returns no `prefix` for a Python that has only what came with it. `root` is the folder of a program's installation.
+ */
+function describePython(
+  shell: Shell,
+  chosen: string | undefined,
+  words: readonly string[],
+): Pick<PythonEnvironment, 'prefix' | 'isInterpreter' | 'sites'> & { root?: string } {
+  if (chosen !== undefined && !tryOrUndefined(() => statSync(chosen).isFile())) {
+    // Unlike a virtual environment, one of conda has the packages of `pip install --user` too.
+    const hasMore = !existsSync(join(chosen, 'pyvenv.cfg')) && hasUserPackages(shell)
+    const { sites } = (hasMore && askInterpreter(shell, join(chosen, 'bin/python'))) || {}
+    return { prefix: chosen, ...(sites && { sites }) }
+  }
+  if (chosen !== undefined && !/^python/.test(basename(chosen))) return { prefix: chosen }
+  const found = chosen === undefined ? findInterpreter(shell, words) : askInterpreter(shell, chosen)
+  if (found === undefined) return {}
+  const { program, prefix, sites } = found
+  if (existsSync(join(prefix, 'pyvenv.cfg'))) return { prefix }
+  if (!hasOwnPackages(found)) return {}
+  return isEnvironment(prefix)
+    ? { prefix, sites }
+    : { prefix: program, isInterpreter: true, sites, root: prefix }
 }
 
 function findByWords(

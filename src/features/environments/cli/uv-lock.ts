@@ -2,23 +2,35 @@
 
 import { existsSync, statSync } from 'node:fs'
 import { join, relative, resolve } from 'node:path'
-import { quoteForShell } from '../../../base/index.ts'
+import { LIMITS, quoteForShell } from '../../../base/index.ts'
 import type { RunRequest } from '../../../node/control/index.ts'
-import { listUvCalls } from '../core/uv-calls.ts'
 import { askTool, type Shell } from './ask-tools.ts'
-import { listCommandWords, readSmallText } from './command-words.ts'
-import { findProject } from './find-environment.ts'
+import { listSetupWords, locateUvCalls, readSmallText } from './command-words.ts'
+import { findInstaller, findProject } from './find-environment.ts'
+
+/** `uv run` removes no package, so the `.venv` of a copy would keep those of earlier tasks. */
+export function withUvProjects({ cwd }: Shell, request: RunRequest): RunRequest {
+  const { argv, folder, environment } = request
+  if (!folder || !environment || environment.isOfUv || findInstaller(listSetupWords(folder))) return request
+  const calls = locateUvCalls(argv, cwd).filter(({ start }) => !relative(folder.path, start).startsWith('..'))
+  const projects = calls.map(({ start, choices }) => ({
+    venv: relative(cwd, join(findProject(start), '.venv')),
+    options: [`--project=${relative(cwd, start) || '.'}`, ...choices],
+  }))
+  const uvProjects = [...new Map(projects.map((one) => [one.venv, one])).values()]
+  return uvProjects.length > 0
+    ? { ...request, environment: { ...environment, uvProjects: uvProjects.slice(0, LIMITS.namedPathsMax) } }
+    : request
+}
 
 export function withUvLock({ cwd, env }: Shell, request: RunRequest): RunRequest {
   const { argv, folder, environment, demand } = request
   const hasOtherPackages = environment?.prefix !== undefined && !environment.isOfUv
   if (!folder || !environment?.tools?.includes('uv') || hasOtherPackages) return request
-  const list = (words: readonly string[], from: string) =>
-    listUvCalls(words, listCommandWords(words, from).scripts).map((call) => ({
-      ...call,
-      start: resolve(from, ...call.folders),
-    }))
-  const calls = [...(folder.setup ? list([folder.setup.run], folder.path) : []), ...list(argv, cwd)]
+  const calls = [
+    ...(folder.setup ? locateUvCalls([folder.setup.run], folder.path) : []),
+    ...locateUvCalls(argv, cwd),
+  ]
   // A script prepares first, and trains last.
   const last = calls.findLast(({ usesLock }) => usesLock)
   const hasOwnPackages = (program = ''): boolean =>

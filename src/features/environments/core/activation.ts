@@ -1,8 +1,9 @@
 /** How a command is changed so that it runs in its environment. */
 
 import { z } from 'zod'
-import { carryVariables, quoteForShell } from '../../../base/index.ts'
+import { carryVariables, type PythonEnvironment, quoteForShell } from '../../../base/index.ts'
 import { dropLauncher } from './launchers.ts'
+import { UV_SYNC_PLAN } from './uv-calls.ts'
 
 /** The guardian keeps this across a restart of the node, so later versions must read it. */
 export const activationSchema = z.object({
@@ -65,7 +66,29 @@ if [ -n "$renewed$UV_NO_SYNC" ]; then
   echo "$sums" >"$kept/built"
 fi; exec "$@"`
 
+/**
+ * Removes from each `.venv` of the copy what uv would not install into a new one. `$1` is the key of a shared copy: only the first of
+ * its tasks does so, because the others may have added packages since.
+ */
+const buildUvPruning = (projects: UvProjects): string => `prune() {
+  venv=$PWD/$1; shift
+  [ -f "$venv/pyvenv.cfg" ] || return 0
+  names=$(UV_PROJECT_ENVIRONMENT=$venv uv ${UV_SYNC_PLAN.join(' ')} "$@" 2>&1 |
+    awk -F '[ =]' '/^ - /{ gone[$3] } /^ [+] /{ kept[$3] } END { for (name in gone) if (!(name in kept)) print name }')
+  [ -z "$names" ] || uv pip uninstall --quiet --python "$venv" $names
+}
+prune_all() { ${projects.map(({ venv, options }) => `prune ${quoteForShell([venv, ...options])}`).join(' && ')}; }
+kept=.cache/populi
+if [ -n "$1" ] && mkdir -p $kept && echo '*' >$kept/.gitignore
+then (flock 9 2>/dev/null; [ "$(cat $kept/pruned)" = "$1" ] || { prune_all && echo "$1" >$kept/pruned; }) 9>>$kept/pruned
+else rm -f $kept/pruned; prune_all
+fi </dev/null >&2 || exit
+shift; exec "$@"`
+
+type UvProjects = NonNullable<PythonEnvironment['uvProjects']>
+
 export interface CommandChange {
+  readonly prune?: { readonly projects: UvProjects; readonly sharingKey: string } | undefined
   /** The paths by which the command may name its environment at home. */
   readonly homePaths?: readonly string[]
   readonly launcher?: readonly string[] | undefined
@@ -84,10 +107,12 @@ interface Invocation {
 export function activate(
   { argv, env }: Invocation,
   { searchPath, first, last, variables, prefix, hasScripts, layer = '' }: Activation,
-  { homePaths = [], launcher, script, installs, sync }: CommandChange = {},
+  { homePaths = [], launcher, script, installs, prune, sync }: CommandChange = {},
 ): Invocation {
   const move = (word: string, at: number): string =>
     homePaths.reduce((moved, path) => {
+      // The path of a Python that belongs to no environment.
+      if (at === 0 && moved === path) return `${prefix}/bin/python`
       if (path.startsWith('/')) return moved.replaceAll(`${path}/bin/`, () => `${prefix}/bin/`)
       if (path.startsWith('~/'))
         return HOME_WORDS.reduce(
@@ -97,11 +122,12 @@ export function activate(
       const plain = moved.replace(/^\.\//, '')
       return at === 0 && plain.startsWith(`${path}/bin/`) ? prefix + plain.slice(path.length) : moved
     }, word)
-  const carried = carryVariables(installs || sync ? env : {}, 'POPULI_CARRIED_')
+  const carried = carryVariables(installs || prune || sync ? env : {}, 'POPULI_CARRIED_')
   return {
     argv: [
       ...(hasScripts ? ['bash', '-c', RUN_SCRIPTS, 'bash'] : []),
       ...(installs ? ['sh', '-c', INSTALL_SOURCES, ...installs, '--'] : []),
+      ...(prune ? ['sh', '-c', buildUvPruning(prune.projects), 'sh', prune.sharingKey] : []),
       ...(sync ? ['sh', '-c', buildUvSync(sync.options), 'sh', ...sync.folders, '--'] : []),
       ...(carried.script ? ['sh', '-c', `${carried.script}exec "$@"`, 'sh'] : []),
       ...(prefix === undefined ? argv : dropLauncher(argv, launcher, script).map(move)),

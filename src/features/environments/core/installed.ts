@@ -75,6 +75,10 @@ export const UNLISTED = 'unlisted'
 /** `python3 -m venv` and virtualenv install these from wheels of their own, which Debian and Fedora have patched. */
 export const isSeed = (name: string): boolean => /^(pip|setuptools|wheel)$/.test(name)
 
+/** A folder whose packages came with the system, from apt, dnf or Xcode. */
+export const isOfSystem = (site: string): boolean =>
+  /^\/(usr\/lib(64)?|nix\/store|Library\/Developer|Applications\/Xcode[^/]*)\//.test(site)
+
 export function parseDigest(digest: string) {
   const [tags, files, sources, platformTag] = digest.split('.')
   return { tags, files, sources, platformTag }

@@ -27,6 +27,8 @@ export const UV_OPTIONS_WITH_VALUE: ReadonlySet<string> = new Set(
   --reinstall-package --resolution --tls-ca-store --upgrade-group --upgrade-package --variants-target --with
   --with-editable --with-requirements`.split(/\s+/),
 )
+/** Prints what an exact sync would change: ` + NAME==VERSION` and ` - NAME==VERSION`. */
+export const UV_SYNC_PLAN = ['sync', '--dry-run', '--frozen', '--offline', '--color=never']
 const CHOICE =
   /^--(package|(no-)?extra|(no-|only-)?(group|dev)|all-(extras|groups|packages)|no-default-groups)$/
 /** These change nothing about which packages uv installs. */

@@ -26,6 +26,8 @@ const SCRIPT_BYTES_MAX = 16 * KiB
 const MIRRORED_LEVELS = 3
 /** Python imports `sitecustomize` after the `.pth` files. */
 const WATCH_LINE = `import os, sys; "${PATH_WATCH_VARIABLE}" in os.environ and sys.path.insert(0, os.environ["${PATH_WATCH_VARIABLE}"])\n`
+/** Puts the packages of the worker's distribution last, if they are for this Python. */
+const SYSTEM_LINE = `import site, sys; sys.base_prefix == "/usr" and sys.path.extend(filter(lambda one: one.startswith("/usr/lib"), site.getsitepackages(["/usr"])))\n`
 
 /** bash goes on after a failed activation, so the rest of a script would run with the wrong packages. */
 function buildActivationGuard(activations: readonly string[]): string {
@@ -45,6 +47,8 @@ interface LayerPlan {
   readonly base: string
   readonly isConda: boolean
   readonly python: string
+  /** Home's Python has the packages of its distribution, which are not recorded. */
+  readonly usesSystem?: boolean | undefined
   readonly files: LocalPackages['files']
   readonly otherActivations?: readonly string[] | undefined
   /** The values of `PLACEHOLDERS`. */
@@ -74,6 +78,7 @@ export function writeLayer(at: string, plan: LayerPlan): void {
   if (plan.isConda) return
   const base = JSON.stringify(join(plan.base, `lib/python${plan.python}/site-packages`))
   writeFileSync(join(site, '00-populi.pth'), `import site; site.addsitedir(${escapeNonAscii(base)})\n`)
+  if (plan.usesSystem) writeFileSync(join(site, 'zz-populi-system.pth'), SYSTEM_LINE)
   const isPrivate = (name: string): boolean => name === 'lib' || name === 'lib64'
   for (const entry of lstatSync(plan.base).isDirectory() ? listEntries(plan.base) : [])
     if (!isPrivate(entry.name))

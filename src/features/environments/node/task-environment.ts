@@ -24,6 +24,7 @@ import {
   describeDifference,
   type Installed,
   installedSchema,
+  isOfSystem,
   type LocalPackages,
   localPackagesSchema,
 } from '../core/installed.ts'
@@ -207,7 +208,17 @@ export class TaskEnvironment {
 
   private activate(copy: string | undefined): StepOutput {
     const { environment, command, store, activations, record } = this.init
-    const { inside, prefix, python, launcher, script, homePath, lock, builtFolders = [] } = environment
+    const {
+      inside,
+      prefix,
+      python,
+      launcher,
+      script,
+      homePath,
+      lock,
+      uvProjects,
+      builtFolders = [],
+    } = environment
     const folders = builtFolders.flatMap(({ path, name }) => [path, name])
     // A guest's other commands could swap a folder on the way for a link.
     const inCopy = copy && inside && /^(?!\.\.?$)[^/]+$/.test(inside) ? join(copy, inside) : undefined
@@ -241,6 +252,11 @@ export class TaskEnvironment {
     const change = {
       launcher,
       script,
+      // A layer is new for each task.
+      prune:
+        uvProjects && !activation.variables['UV_PROJECT_ENVIRONMENT']
+          ? { projects: uvProjects, sharingKey: command.files?.shared ?? '' }
+          : undefined,
       sync:
         lock && skipped.length + folders.length > 0
           ? { options: [...lock.flags, ...lock.options, ...skipped], folders }
@@ -293,7 +309,7 @@ export class TaskEnvironment {
         )
   }
 
-  /** The layer takes the place that the environment has at home, so that scripts find it, unless a command has made its own there. */
+  /** The layer takes the place that the environment has at home, so that scripts find it, and not one that an earlier task has made there. */
   private addLayer(
     entry: Entry,
     installed: Installed,
@@ -301,9 +317,11 @@ export class TaskEnvironment {
     inCopy: string | undefined,
   ): Partial<Activation> {
     const { store, record, environment } = this.init
-    const { isOfUv, locked, otherActivations } = environment
+    const { isOfUv, isInterpreter, sites, locked, otherActivations } = environment
     const [base, isConda] = [join(entry.folder, 'env'), installed.conda !== undefined]
     const beside = store.locateLayer(copy ?? executionIdOf(record))
+    const isStale = inCopy && !isConda && !store.isHeld(inCopy) && existsSync(join(inCopy, 'pyvenv.cfg'))
+    if (isStale) void store.remove(inCopy)
     const isFree =
       inCopy && !isConda && (store.isHeld(inCopy) || !lstatSync(inCopy, { throwIfNoEntry: false }))
     const layer = isFree ? inCopy : beside
@@ -315,6 +333,7 @@ export class TaskEnvironment {
         base,
         isConda,
         python: installed.python,
+        usesSystem: isInterpreter && sites?.folders.some(isOfSystem),
         files: this.local.files,
         otherActivations,
         folder: copy ?? '',
@@ -330,12 +349,14 @@ export class TaskEnvironment {
       UV_PYTHON: installed.python,
     }
     const forBash = otherActivations && { BASH_ENV: join(layer, ACTIVATION_GUARD) }
+    // `#!/usr/bin/python3` starts the worker's own Python, which must not get the worker's `~/.local`.
+    const forOthers = isInterpreter && { PYTHONUSERBASE: layer }
     if (!isConda)
       return {
         layer,
         prefix: layer,
         first: [join(layer, 'bin')],
-        variables: { VIRTUAL_ENV: layer, ...forUv, ...forBash },
+        variables: { VIRTUAL_ENV: layer, ...forUv, ...forOthers, ...forBash },
       }
     const scripts = tryOrUndefined(() => readdirSync(join(base, 'etc/conda/activate.d'))) ?? []
     return {

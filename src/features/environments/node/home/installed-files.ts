@@ -124,6 +124,7 @@ const isDataFile = (path: string): boolean =>
 
 /** A Python file or data file as its package has installed it. */
 export interface Module {
+  readonly site: string
   readonly hash: string
   readonly size: number
   /** A file with a later time may have been edited. */
@@ -149,7 +150,7 @@ export async function readModules(
       if (!(isCode || isDataFile(path)) || !hash.startsWith('sha256=')) continue
       const other = files.get(path)
       if (isCode && other !== undefined && other.hash !== hash) names.add(other.name).add(name)
-      files.set(path, { name, hash, size: Number(size), knownMs })
+      files.set(path, { name, site: dirname(info), hash, size: Number(size), knownMs })
     }
   return {
     modules: new Map([...files].filter(([path]) => !path.endsWith('.so'))),
@@ -162,13 +163,13 @@ const STATS_PER_TURN = 500
 
 /** Reads only the files whose size or time has changed. @throws CodedError `limit.exceeded` */
 export async function readEdits(
-  site: string,
   modules: ReadonlyMap<string, Module>,
 ): Promise<Pick<Installed, 'edits' | 'dataEdits'> | undefined> {
   const edits: [string, string][] = []
   let [count, bytes] = [0, 0]
   for (const [path, module] of modules) {
     if (++count % STATS_PER_TURN === 0) await setImmediate()
+    const { site } = module
     const stats = statSync(`${site}/${path}`, { throwIfNoEntry: false })
     if (!stats?.isFile() || (stats.size === module.size && stats.mtimeMs <= module.knownMs)) continue
     const content = await readFile(join(site, path))

@@ -6,10 +6,18 @@ import { homedir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { z } from 'zod'
-import { CodedError, checkLimit, dropCredentials, isPrivateUrl, LIMITS } from '../../../../base/index.ts'
+import {
+  CodedError,
+  checkLimit,
+  dropCredentials,
+  isPrivateUrl,
+  LIMITS,
+  type PythonEnvironment,
+} from '../../../../base/index.ts'
 import {
   type CondaPackage,
   type Installed,
+  isOfSystem,
   isSeed,
   isValidPackage,
   normalizeName,
@@ -32,9 +40,10 @@ export interface HomeEnvironment {
   readonly local: readonly LocalPackage[]
   /** The packages whose address is private. */
   readonly privateNames: readonly string[]
-  /** Those of the packages in its own `site-packages`. */
   readonly modules: ReadonlyMap<string, Module>
-  /** Its `site-packages` comes first. These change with every installation. */
+  /** The folders whose packages are recorded. */
+  readonly sites: readonly string[]
+  /** These change with every installation. */
   readonly folders: readonly string[]
 }
 
@@ -59,23 +68,34 @@ const condaRecordSchema = z.object({
   files: z.array(z.string()).default([]),
 })
 
-/**
- * @param linkFolders those of `--find-links`.
- * @throws the errors of `node:fs` and of JSON, and CodedError `limit.exceeded`
- */
-export async function readInstalled(
-  prefix: string,
-  linkFolders: readonly string[],
-): Promise<HomeEnvironment> {
+/** Where the packages of an environment are. */
+export type Location = Pick<PythonEnvironment, 'isInterpreter' | 'sites' | 'linkFolders'> & {
+  readonly prefix: string
+}
+
+/** @returns the version of Python, the installations that it uses, and its folders for packages, which need not exist. */
+async function locateSites({ prefix, isInterpreter, sites }: Location) {
+  if (sites) return { ...sites, roots: isInterpreter ? [] : [prefix] }
   const config = await readIfExists(join(prefix, 'pyvenv.cfg'))
   const python = await findPythonVersion(prefix, config)
   const toSite = (root: string): string => join(root, `lib/python${python}/site-packages`)
   const home = /^include-system-site-packages *= *true/im.test(config) && /^home *= *(.+)$/m.exec(config)?.[1]
   const roots = home ? [prefix, dirname(home.trim())] : [prefix]
-  const sites = [
+  const folders = [
     ...(home ? roots.toSpliced(1, 0, join(homedir(), '.local')) : roots).map(toSite),
     ...(roots[1] === '/usr' ? [`/usr/local/lib/python${python}/dist-packages`] : []),
-  ].filter((one) => existsSync(one))
+  ]
+  return { python, roots, folders }
+}
+
+/** @throws the errors of `node:fs` and of JSON, and CodedError `limit.exceeded` */
+export async function readInstalled(location: Location): Promise<HomeEnvironment> {
+  const { prefix, isInterpreter, linkFolders = [] } = location
+  const { python, roots, folders } = await locateSites(location)
+  const { sites = [], ofSystem = [] } = Object.groupBy(
+    folders.filter((one) => existsSync(one)),
+    (one) => (isInterpreter && isOfSystem(one) ? 'ofSystem' : 'sites'),
+  )
   const meta = roots.map((root) => join(root, 'conda-meta')).find((one) => existsSync(one))
   const conda = meta === undefined ? undefined : await readConda(meta)
   const [packages, local] = [new Map<string, Package>(), new Map<string, LocalPackage>()]
@@ -89,10 +109,13 @@ export async function readInstalled(
       const one = await readPackage({ name, version }, info, archives)
       if ('source' in one) local.set(name, one)
       else {
-        packages.set(name, isOriginCertain(one, info) ? one : { ...one, digest: await readDigest(info) })
-        if (site === sites[0]) infos.set(name, info)
+        const isCertain = (isInterpreter && isSeed(name)) || isOriginCertain(one, info)
+        packages.set(name, isCertain ? one : { ...one, digest: await readDigest(info) })
+        infos.set(name, info)
       }
     }
+  const own = new Map([...infos, ...Array.from(local.values(), ({ name, info }) => [name, info] as const)])
+  for (const one of await listNeededPackages(own, ofSystem)) packages.set(one.name, one)
   const { modules, overlapping } = await readModules(infos)
   checkLimit(
     'the number of packages',
@@ -113,8 +136,45 @@ export async function readInstalled(
       url && isPrivateUrl(url) ? name : [],
     ),
     modules,
-    folders: [toSite(prefix), ...sites, ...(meta ? [meta] : []), ...linkFolders, prefix],
+    sites,
+    folders: [...folders, ...(meta ? [meta] : []), ...linkFolders, prefix],
   }
+}
+
+/**
+ * pip installs no dependency that the system has, so those count too. Distributions patch them, and they are not compared.
+ * @param own the metadata of each package that the user has installed.
+ */
+async function listNeededPackages(
+  own: ReadonlyMap<string, string>,
+  ofSystem: readonly string[],
+): Promise<Package[]> {
+  const offered = new Map<string, Package & { info: string }>()
+  for (const site of ofSystem)
+    for (const entry of await readdir(site)) {
+      const [, text = '', version = ''] = METADATA.exec(entry) ?? []
+      const one = { name: normalizeName(text), version }
+      if (isValidPackage(one) && !own.has(one.name))
+        offered.set(one.name, { ...one, info: join(site, entry) })
+    }
+  const needed: Package[] = []
+  const infos = offered.size > 0 ? [...own.values()] : []
+  for (const info of infos) {
+    const ofWheel = (await readIfExists(join(info, 'METADATA'))).match(
+      /(?<=^Requires-Dist: *)\w(?!.*\bextra *==)[\w.-]*/gm,
+    )
+    const ofEgg = (await readIfExists(join(info, 'requires.txt')))
+      .replace(/^\[.*/ms, '')
+      .match(/^\w[\w.-]*/gm)
+    for (const name of (ofWheel ?? ofEgg ?? []).map(normalizeName)) {
+      const found = offered.get(name)
+      if (found === undefined) continue
+      offered.delete(name)
+      needed.push({ name, version: found.version })
+      infos.push(found.info)
+    }
+  }
+  return needed
 }
 
 /** A commit names its code. A seed came with the environment if it is older than the activation scripts, which are written last. */

@@ -36,14 +36,14 @@ const readPin = (eggInfo: string): string =>
 
 /** @param folder the uploaded one. @returns also the packages whose files have a credential, or are ignored by git. */
 export async function readLocalPackages(
-  { local, folders: [site = ''] }: HomeEnvironment,
+  { local, sites }: HomeEnvironment,
   folder: string | undefined,
 ): Promise<LocalPackages & { privateNames: string[] }> {
   const all: LocalPackages = { files: [], sources: [], absent: [] }
   const privateNames: string[] = []
-  const loose = (await listLoosePaths(site)).filter(
-    (path) => !local.some(({ source }) => isBelow(path, source)),
-  )
+  const loose = (await Promise.all(sites.map(listLoosePaths)))
+    .flat()
+    .filter((path) => !local.some(({ source }) => isBelow(path, source)))
   const { known = [], unknown = [] } = Object.groupBy(
     local.map((one) => ({ ...one, read: () => readPackage(one, folder) })),
     ({ info, source }) => (info === source ? 'unknown' : 'known'),
@@ -71,7 +71,7 @@ export async function readLocalPackages(
           ? `${name} (setup.py has installed it, and it is too large or compiled; run \`pip install .\` in the folder of its sources)`
           : `${name} (its origin is not recorded; install it again with \`pip install --force-reinstall --no-deps --use-pep517 ${name}${readPin(source)}\`)`,
       )
-    else if (folder !== undefined && isBelow(source, folder) && !isBelow(source, site))
+    else if (folder !== undefined && isBelow(source, folder) && !sites.some((site) => isBelow(source, site)))
       all.sources.push({
         path: relative(folder, source) || '.',
         stamp: `${(await stat(info)).mtimeMs}`,

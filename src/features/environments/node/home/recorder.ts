@@ -13,7 +13,7 @@ import type { Installed } from '../../core/installed.ts'
 import { pack } from '../packing.ts'
 import { hideIndexSecrets, hidePackageSecrets, type UrlSecrets } from '../url-secrets.ts'
 import { readEdits } from './installed-files.ts'
-import { type HomeEnvironment, readInstalled } from './read-installed.ts'
+import { type HomeEnvironment, type Location, readInstalled } from './read-installed.ts'
 import { listExtensions, readLocalPackages } from './read-local.ts'
 
 interface Recorded extends Pick<PythonEnvironment, 'packages' | 'local'> {
@@ -52,7 +52,7 @@ export class EnvironmentRecorder {
     folder: string | undefined,
     secrets: UrlSecrets = new Map(),
   ): Promise<PythonEnvironment> {
-    const { prefix, linkFolders = [] } = environment
+    const { prefix } = environment
     const ofIndexes = listAllIndexes(environment).flatMap(({ url, isPrivate = isPrivateUrl(url) }) =>
       isPrivate ? `the index at ${/\/\/(?:[^/]*@)?([^/?#]*)/.exec(url)?.[1]}` : [],
     )
@@ -62,9 +62,9 @@ export class EnvironmentRecorder {
     })
     if (prefix === undefined) return withParts(ofIndexes)
     try {
-      const { home, recorded } = await this.read(prefix, linkFolders, folder)
+      const { home, recorded } = await this.read({ ...environment, prefix }, folder)
       // These change without an installation.
-      const edits = await readEdits(home.folders[0] ?? '', home.modules)
+      const edits = await readEdits(home.modules)
       const extensions = folder === undefined ? [] : await listExtensions(home, folder)
       const installed = hidePackageSecrets(home.installed, secrets)
       return {
@@ -89,22 +89,22 @@ export class EnvironmentRecorder {
   }
 
   async readInstalled(
-    { prefix, linkFolders = [] }: PythonEnvironment,
+    { prefix, ...rest }: PythonEnvironment,
     folder: string | undefined,
   ): Promise<Installed | undefined> {
-    return prefix === undefined ? undefined : (await this.read(prefix, linkFolders, folder)).home.installed
+    return prefix === undefined ? undefined : (await this.read({ ...rest, prefix }, folder)).home.installed
   }
 
   private async read(
-    prefix: string,
-    linkFolders: readonly string[],
+    location: Location,
     folder: string | undefined,
   ): Promise<{ home: HomeEnvironment; recorded: Recorded }> {
-    const [key, beganUnixMs] = [[prefix, folder, ...linkFolders].join('\0'), this.readUnixMs()]
+    const key = JSON.stringify([location.prefix, location.sites, location.linkFolders, folder])
+    const beganUnixMs = this.readUnixMs()
     const known = this.readings.get(key)
     const isCurrent = known !== undefined && known.stamp === readStamp(known.home)
     if (isCurrent && known.recorded) return { home: known.home, recorded: known.recorded }
-    const home = isCurrent ? known.home : await readInstalled(prefix, linkFolders)
+    const home = isCurrent ? known.home : await readInstalled(location)
     const { privateNames, ...local } = await readLocalPackages(home, folder)
     const hasLocal = local.files.length + local.sources.length + local.absent.length > 0
     const recorded = {
