@@ -39,8 +39,8 @@ type Version = z.infer<typeof versionSchema>
 export const checkpointHistorySchema = z.object({
   /** The last version that was judged complete. */
   complete: versionSchema.optional(),
-  /** The submitter has this version, or an `earlier` complete one. `offered`: it may have this one, unless the command has overwritten it first. */
-  stored: z.enum(['this', 'offered', 'earlier']).optional(),
+  /** The submitter has acknowledged this version, or an `earlier` complete one. Up to version 0.7, records also say `offered`, which proves nothing. */
+  stored: z.enum(['this', 'earlier']).optional().catch(undefined),
   /** The version was uploaded, and another member of the array may have written it. */
   isForeign: z.boolean().optional(),
   /** A newer version at the last poll. `finished`: it was closed, and nothing spoke against it. */
@@ -181,7 +181,8 @@ function judgeInside({ moment, gone, ...facts }: Omit<CheckpointFacts, 'below'>)
   const listAll = (state: State): string[] => [...states].flatMap(([path, is]) => (is === state ? path : []))
   const accepted = saves.candidates.filter(({ path }) => states.get(path) !== 'incomplete')
   const retained = listRetained(known, accepted, gone)
-  for (const path of gone) if (!retained.has(path)) histories.delete(path)
+  // A stored version is needed again if its successor is deleted before it has arrived.
+  for (const path of gone) if (!retained.has(path) && !histories.get(path)?.stored) histories.delete(path)
   for (const file of saves.candidates)
     histories.set(file.path, { ...file.history, last: { ...versionOf(file), state: describe(file) } })
   for (const file of changed.filter(({ path }) => states.get(path) === 'complete'))
@@ -328,6 +329,8 @@ class Saves {
   private readonly references: ReadonlyMap<string, readonly Reference[]>
   /** The paths that still have a complete version. */
   private readonly intact: ReadonlySet<string>
+  /** The series of which the submitter has a file. */
+  private readonly storedSeries: ReadonlySet<string>
 
   constructor(
     known: readonly Reference[],
@@ -368,6 +371,7 @@ class Saves {
     const rewritten = new Set(changed.map(({ path }) => path))
     const unchanged = known.filter(({ path }) => !gone.has(path) && !rewritten.has(path))
     this.moment = moment
+    this.storedSeries = new Set(own.flatMap(({ path, stored }) => (stored ? seriesOf(path) : [])))
     this.references = Map.groupBy([...known, ...superseded], ({ path }) => parentOf(path))
     this.intact = new Set([...unchanged, ...superseded].map(({ path }) => path))
   }
@@ -433,7 +437,11 @@ class Saves {
 
   private doubt({ earlier }: Candidate): State {
     if (this.moment === 'running') return 'incomplete'
-    return earlier && (earlier.stored || this.intact.has(earlier.path)) ? 'incomplete' : 'unproven'
+    if (earlier === undefined) return 'unproven'
+    const { path, stored } = earlier
+    return stored || this.storedSeries.has(seriesOf(path)) || this.intact.has(path)
+      ? 'incomplete'
+      : 'unproven'
   }
 
   /** The files of a save that lacks a file which the save before it had. */

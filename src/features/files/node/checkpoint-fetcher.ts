@@ -55,17 +55,21 @@ export class CheckpointFetcher {
       const { record } = task
       if (uploadedFolderOf(record.work)?.checkpoint === undefined) continue
       running.add(record.taskId)
-      const { state, attempt, taskId } = record
-      if (state === 'running' && attempt !== undefined && !this.busy.has(taskId))
-        void this.fetch(record, attempt)
+      this.fetchIfRunning(record)
       // The last worker may be switched off before the next attempt begins.
-      if (state === 'queued' && this.caughtUp.get(task) !== record.attempts) {
+      if (record.state === 'queued' && this.caughtUp.get(task) !== record.attempts) {
         this.caughtUp.set(task, record.attempts)
         void this.catchUp(record)
       }
     }
     this.byName.forgetAllBut(running)
     for (const task of this.fetchedSaves.keys()) if (!running.has(task)) this.fetchedSaves.delete(task)
+  }
+
+  private fetchIfRunning(record: TaskRecord): void {
+    const { state, attempt, taskId } = record
+    if (state === 'running' && attempt !== undefined && !this.busy.has(taskId))
+      void this.fetch(record, attempt)
   }
 
   private async fetch(record: TaskRecord, attempt: Asked): Promise<void> {
@@ -84,7 +88,7 @@ export class CheckpointFetcher {
   private async fetchNew(record: TaskRecord, attempt: Asked): Promise<void> {
     const { taskId: task, work, partOf, folder } = record
     const { peer, number = 0 } = attempt
-    const { clock, node, client } = this.init
+    const { clock, node, client, scheduler } = this.init
     const below = uploadedFolderOf(work)?.checkpoint ?? ''
     const execution = resultsIdOf(record, attempt)
     const tree = { kind: 'complete', execution, below } as const
@@ -100,8 +104,10 @@ export class CheckpointFetcher {
         })
     if (!newest) return
     const checkpoint = { path: `${below}/${newest}`, atUnixMs: clock.wall(), attempt: number }
-    for (const one of node.submitter.unfinished())
-      if (one.task.record.taskId === task) one.handle({ type: 'folder-updated', change: { checkpoint } })
+    const submission = node.submitter.unfinished().find((one) => one.task.record.taskId === task)
+    submission?.handle({ type: 'folder-updated', change: { checkpoint } })
+    // The next request acknowledges this save, and on a slow link another one is waiting already.
+    if (submission) scheduler.after(0, () => this.fetchIfRunning(submission.task.record))
   }
 
   /** Fetches the other files once for each save. A failure must not hold back the checkpoints. @returns whether they are stored. */

@@ -6,6 +6,7 @@ import { CopyBaselines } from './copies/copy-baselines.ts'
 import { CopyTrees } from './copies/copy-trees.ts'
 import { FolderCopies } from './copies/folder-copies.ts'
 import { HeldResults } from './copies/held-results.ts'
+import { OutgoingCheckpoints } from './copies/outgoing-checkpoints.ts'
 import { PrefetchedFiles } from './copies/prefetched-files.ts'
 import { RecentResults } from './copies/recent-results.ts'
 import { TaskFileStorage } from './copies/task-file-storage.ts'
@@ -41,6 +42,7 @@ export function openParts(root: string) {
     workerCopies: new WorkerCopies(copies, baselines, held, recent),
     collection: new ResultCollection(copies, baselines, held, recent),
     copyTrees: new CopyTrees(copies, baselines, held),
+    outgoing: new OutgoingCheckpoints(root, copies, baselines),
     storage: new TaskFileStorage(root, copies, held, prefetched),
     keeperCopies: new KeeperCopies(root, store.placed),
     downloads: new Downloads(store, folders, checkpoints, held),

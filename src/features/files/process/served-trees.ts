@@ -47,7 +47,7 @@ export type FileTreeDescriptor =
 export class ServedTrees {
   private readonly parts: FilesParts
   /** The trees being served, by `nameTree`. */
-  private readonly served = new Map<string, Promise<ServedTreeAccess>>()
+  private readonly served = new Map<string, { tree: FileTreeDescriptor; access: Promise<ServedTreeAccess> }>()
   /** The listing for the next transfer of each. It is made at the request, so that errors reach the node. */
   private readonly listings = new Map<string, ServedTree>()
 
@@ -70,7 +70,7 @@ export class ServedTrees {
   }
 
   async stopServing({ id }: { readonly id: string }): Promise<void> {
-    for (const [name, served] of this.served) if ((await served).id === id) this.forget(name)
+    for (const [name, { access }] of this.served) if ((await access).id === id) this.forget(name)
     this.parts.server.stopServing(id)
   }
 
@@ -86,27 +86,30 @@ export class ServedTrees {
     return { notices: [...folder.update(tree.round), ...unused, ...newer] }
   }
 
-  private offer(tree: FileTreeDescriptor): Promise<ServedTreeAccess> {
+  private async offer(tree: FileTreeDescriptor): Promise<ServedTreeAccess> {
     const name = nameTree(tree)
     // A tree that is still served after a failed download is listed again, because it may have changed.
-    if (tree.kind !== 'sent') this.listings.set(name, this.list(tree))
-    const running = this.served.get(name)
-    if (running !== undefined) return running
-    const served = this.parts.server.serve(this.sourceOf(tree, name))
-    this.served.set(name, served)
-    served.catch(() => this.forget(name))
-    return served
+    const listing = tree.kind === 'sent' ? undefined : this.list(tree)
+    if (listing) this.listings.set(name, listing)
+    const { access } = this.served.getOrInsertComputed(name, () => {
+      const served = this.parts.server.serve(this.sourceOf(tree, name))
+      served.catch(() => this.forget(name))
+      return { tree, access: served }
+    })
+    if (listing && tree.kind === 'complete') await this.parts.outgoing.pin(tree, listing)
+    return access
   }
 
   /** Returns a function that lists the tree for each transfer. */
   private sourceOf(tree: FileTreeDescriptor, name: string): TreeSource {
-    const { folders } = this.parts
+    const { folders, outgoing } = this.parts
     // A worker of version 0.2 (protocol 1) does not retry when a file has changed, so the snapshot is refreshed first.
     if (tree.kind === 'sent')
       return (hello) => folders.of(tree, hello.version === 1).serve(hello, tree.isForKeeper === true)
-    return () => {
+    return ({ has }) => {
       const served = this.listings.get(name) ?? this.list(tree)
       this.listings.delete(name)
+      if (tree.kind === 'complete' && !tree.others) outgoing.onHello(tree, served, has)
       return served
     }
   }
@@ -148,6 +151,8 @@ export class ServedTrees {
   }
 
   private forget(name: string): void {
+    const { tree } = this.served.get(name) ?? {}
+    if (tree?.kind === 'complete') this.parts.outgoing.unpin(tree)
     this.served.delete(name)
     this.listings.delete(name)
   }

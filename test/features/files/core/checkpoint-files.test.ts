@@ -5,6 +5,7 @@ import {
   type CheckpointForm,
   type CheckpointHistory,
   type CheckpointMoment,
+  checkpointHistorySchema,
   judgeCheckpoints,
 } from '../../../../src/features/files/core/index.ts'
 
@@ -46,12 +47,12 @@ class Training {
   }
 
   /** @param isFetched the submitter is on. */
-  poll(afterMs: number = LIMITS.checkpointSettledMs, isFetched = true, stored: 'this' | 'offered' = 'this') {
+  poll(afterMs: number = LIMITS.checkpointSettledMs, isFetched = true) {
     this.nowMs += afterMs
     const { histories, incomplete } = this.judge('running')
     const isSent = (path: string) => isFetched && !incomplete.includes(path)
     this.histories = new Map(
-      [...histories].map(([path, one]) => [path, isSent(path) ? { ...one, stored } : one]),
+      [...histories].map(([path, one]) => [path, isSent(path) ? { ...one, stored: 'this' } : one]),
     )
     return this
   }
@@ -267,11 +268,20 @@ test('no half of a first save is left that was overwritten before anybody fetche
   for (const a of [4, 9]) expect(unfetched().write({ a }).at('killed')).toBe('-a -b')
 })
 
-test('a save that was overwritten right after its offer is not mixed with the one before', () => {
-  const offered = () => saved({ a: 9, b: 9 }).write({ a: 9, b: 9 }).poll(undefined, true, 'offered')
+test('a save that was overwritten before its acknowledgement is not mixed with the one before', () => {
+  const offered = () => saved({ a: 9, b: 9 }).write({ a: 9, b: 9 }).poll(undefined, false)
   expect(offered().write({ a: 9 }).at('killed')).toBe('-a -b')
   expect(offered().write({ a: 9 }).poll(1).at('running')).toBe('-a -b')
   expect(offered().poll().write({ a: 9 }).at('killed')).toBe('-a')
+})
+
+test('a stored save stays if the command deletes its successor before that has arrived', () => {
+  const unsent = saved({ e1: 9 }).write({ e1: 'deleted', e2: 9 }).poll(undefined, false)
+  expect(unsent.write({ e2: 'deleted', e3: 9 }).at('lost')).toBe('-e3 +e1 +e2')
+})
+
+test('a version that a worker of 0.7 has only offered does not count as stored', () => {
+  expect(checkpointHistorySchema.parse({ stored: 'offered', isLog: true })).toEqual({ isLog: true })
 })
 
 test('the exit of a handler proves no file that was open at the signal, but its format may', () => {

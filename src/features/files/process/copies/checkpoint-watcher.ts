@@ -15,15 +15,17 @@ import {
   checkpointHistorySchema,
   type Entry,
   type FileEntry,
+  indexByPath,
   isFile,
   isLogPath,
+  isSameVersion,
   judgeCheckpoints,
   METADATA_RATIO,
   parentOf,
   pathsOf,
 } from '../../core/index.ts'
 import { decodeFileIfValid, statIfExists } from '../disk.ts'
-import type { Tolerance } from '../transfer/served-tree.ts'
+import type { ServedTree, Tolerance } from '../transfer/served-tree.ts'
 import type { CheckpointsAtEnd } from '../tree-manifests.ts'
 import { type CopyBaseline, findCopyChanges } from './changes.ts'
 import { readCheckpointForm } from './checkpoint-forms.ts'
@@ -75,6 +77,8 @@ export interface CheckpointsSoFar extends CheckpointsAtEnd {
 }
 
 export class CheckpointWatcher {
+  /** The checkpoints that the submitter has sent for the next command, with paths relative to their folder. */
+  restored: readonly Entry[] = []
   private readonly copy: FolderCopy
   private record: WatchRecord | undefined
   private written: Uint8Array = new Uint8Array()
@@ -96,18 +100,21 @@ export class CheckpointWatcher {
 
   /** Call this before a command starts. The checkpoints that it finds are complete. */
   begin(checkpoints: CheckpointFolder | undefined, readBaseline: () => CopyBaseline): void {
+    const fromSubmitter = indexByPath(this.restored)
+    this.restored = []
     this.record = undefined
     if (checkpoints === undefined) return rmSync(this.file, { force: true })
     const { below } = checkpoints
-    const restored = findCopyChanges(this.copy.folder, readBaseline(), { below }).entries
-    const histories = restored
-      .filter(isFile)
-      .map(
-        ({ path, size, mtimeMs, ino }): PathHistory => [
-          path,
-          { complete: { size, mtimeMs, ino }, stored: 'this' },
-        ],
-      )
+    const before = readBaseline()
+    const found = findCopyChanges(this.copy.folder, before, { below }).entries
+    const histories = found.filter(isFile).map(({ path, size, mtimeMs, ino }): PathHistory => {
+      const complete = { size, mtimeMs, ino }
+      const sent = fromSubmitter.get(path.slice(below.length + 1))
+      // A folder of checkpoints may also have what the last attempt left on this machine.
+      if (path === below || (isFile(sent) && isSameVersion(sent, complete)))
+        return [path, { complete, stored: 'this' }]
+      return [path, { complete, ...((sent || before.placed.has(path)) && { stored: 'earlier' }) }]
+    })
     this.record = { ...checkpoints, histories }
     this.written = encode(this.record)
     replaceFileSync(this.file, this.written)
@@ -116,13 +123,11 @@ export class CheckpointWatcher {
   /**
    * Judges the checkpoints of a running command.
    * @param isObserved whether a version has stayed unchanged between two polls, and is on disk.
-   * @param isServed the submitter gets the complete versions now. It has them only if its next poll finds them unchanged.
    */
   poll(
     below: string,
     before: CopyBaseline,
     isObserved: (entry: FileEntry) => boolean,
-    isServed: boolean,
   ): Changes & { readonly verdict: CheckpointVerdict } {
     const changes = this.listChanges(below, before)
     const { folder, entries } = changes
@@ -139,17 +144,28 @@ export class CheckpointWatcher {
       return { ...file, now }
     })
     const verdict = this.judge('running', below, files, changes, before)
-    const [incomplete, present] = [new Set(verdict.incomplete), new Set(files.map(({ path }) => path))]
-    const isOffered = (path: string): boolean =>
-      isServed && path !== below && present.has(path) && !incomplete.has(path)
-    const histories = [...verdict.histories]
-      .filter(([path]) => present.has(path) || !before.placed.has(path))
-      .map(([path, history]): PathHistory => {
-        const stored = history.stored === 'offered' || history.stored === 'this' ? 'this' : 'offered'
-        return [path, isOffered(path) ? { ...history, stored } : history]
-      })
+    const present = new Set(pathsOf(entries.filter(isFile)))
+    const histories = [...verdict.histories].filter(([path]) => present.has(path) || !before.placed.has(path))
     this.save({ below, isMember: this.record?.isMember ?? false, histories })
     return { ...changes, verdict }
+  }
+
+  /** Records that the submitter has stored `tree`, whose paths are relative to `below`. Nothing else makes a version count as stored. */
+  acknowledge(below: string, { entries, about }: Pick<ServedTree, 'entries' | 'about'>): void {
+    if (this.record?.below !== below) return
+    const arrived = indexByPath(entries)
+    const withheld = new Set(about.withheld)
+    const histories = this.record.histories.map(([path, history]): PathHistory => {
+      const inside = path.slice(below.length + 1)
+      const entry = arrived.get(inside)
+      if (isFile(entry)) {
+        const isThis = entry.size === history.complete?.size && entry.mtimeMs === history.complete.mtimeMs
+        return [path, { ...history, stored: isThis ? 'this' : 'earlier' }]
+      }
+      const isDeleted = !withheld.has(inside) && statIfExists(`${this.copy.folder}/${path}`) === undefined
+      return [path, isDeleted ? { ...history, stored: undefined } : history]
+    })
+    this.save({ ...this.record, histories })
   }
 
   /** Judges the results of an ended command. It writes nothing, so a collection can be repeated. */

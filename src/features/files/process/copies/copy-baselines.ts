@@ -81,15 +81,9 @@ export class CopyBaselines {
     return watcher
   }
 
-  /** @param isServed the submitter gets the complete versions now. */
-  pollCheckpoints(copy: FolderCopy, below: string, isServed: boolean): ReturnType<CheckpointWatcher['poll']> {
+  pollCheckpoints(copy: FolderCopy, below: string): ReturnType<CheckpointWatcher['poll']> {
     const sync = this.syncOf(copy)
-    return this.checkpointsOf(copy).poll(
-      below,
-      this.read(copy).before,
-      (one) => sync.hasStayedUnchanged(one),
-      isServed,
-    )
+    return this.checkpointsOf(copy).poll(below, this.read(copy).before, (one) => sync.hasStayedUnchanged(one))
   }
 
   syncChanges(copy: FolderCopy): Promise<void> {

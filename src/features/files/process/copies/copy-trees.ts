@@ -163,7 +163,7 @@ export class CopyTrees {
       return buildCheckpointTree(held, below, { incomplete: writing, writing, retained }, 'ended')
     }
     const copy = this.getIntact(execution)
-    const { entries, verdict, ...changes } = this.baselines.pollCheckpoints(copy, below, true)
+    const { entries, verdict, ...changes } = this.baselines.pollCheckpoints(copy, below)
     const known = this.baselines.withKnownModes(copy, [...entries])
     return buildCheckpointTree({ ...changes, entries: known }, below, verdict, RUNNING_SAVE)
   }
@@ -181,7 +181,7 @@ export class CopyTrees {
     const baseline = { ...before, addedToDatasets: listAddedSoFar(copy) }
     const changes = { ...this.baselines.listChanges(copy, baseline), folder: copy.folder, about }
     const isOneFile = changes.entries.some((entry) => isFile(entry) && entry.path === below)
-    const unusable = isOneFile ? this.baselines.pollCheckpoints(copy, below, false).verdict.incomplete : []
+    const unusable = isOneFile ? this.baselines.pollCheckpoints(copy, below).verdict.incomplete : []
     return buildOtherFilesTree(changes, below, { isRunning: true, unusable })
   }
 

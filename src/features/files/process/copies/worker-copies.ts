@@ -219,6 +219,7 @@ export class WorkerCopies {
     // Clears the download's staging folder, because an earlier command may have left links in it.
     if (!isAtOrBelow(copy.folder, to.replace(/\/$/, ''))) removeTree(join(dirname(to), STATE_FOLDER_NAME))
     const { told } = await copyTree({ from, to, makesParents: true }, running)
+    this.baselines.checkpointsOf(copy).restored = told.placed.entries
     const { placed } = this.baselines.indexOf(copy).list()
     for (const path of told.deleted)
       if (placed.has(`${below}/${path}`) && staysInsideFolder(to, dirname(path)))
@@ -246,7 +247,7 @@ export class WorkerCopies {
     if (copy === undefined || !isRunning()) return {}
     await this.baselines.syncOf(copy).syncCheckpoints(copy, this.baselines.read(copy).before, below)
     if (!isRunning()) return {}
-    const { entries } = this.baselines.pollCheckpoints(copy, below, false)
+    const { entries } = this.baselines.pollCheckpoints(copy, below)
     const saves = entries.filter(isFile).filter(({ path }) => !isLogPath(path))
     return { savedUnixMs: saves.reduce((newest, { mtimeMs }) => Math.max(newest, mtimeMs), 0) }
   }

@@ -15,7 +15,7 @@ type ShowRequest = {
 }
 
 export function buildCopyOperations(parts: FilesParts) {
-  const { root, copies, workerCopies, prefetched, collection, copyTrees, storage } = parts
+  const { root, copies, workerCopies, prefetched, collection, copyTrees, outgoing, storage } = parts
   return {
     prefetch: prefetched.fetch.bind(prefetched),
     reserveCopy: copies.reserve.bind(copies),
@@ -39,14 +39,15 @@ export function buildCopyOperations(parts: FilesParts) {
     restoreCheckpoints: workerCopies.restore.bind(workerCopies),
     restoreRecentCheckpoints: workerCopies.restoreRecent.bind(workerCopies),
     startCopy: workerCopies.start.bind(workerCopies),
-    releaseCopy: workerCopies.release.bind(workerCopies),
+    releaseCopy: (request: { readonly execution: string }) =>
+      workerCopies.release(request).finally(() => outgoing.forget(request.execution)),
     recordRefs: ({ execution }: { execution: string }) => recordRefs(copies.get(execution), execution),
     saveCheckpoints: workerCopies.saveCheckpoints.bind(workerCopies),
     listMadeFiles: copyTrees.listMade.bind(copyTrees),
     locatePath: copyTrees.locate.bind(copyTrees),
     collect(request: CollectRequest) {
       releaseDiskReserveIfFull(root)
-      return collection.collect(request)
+      return collection.collect(request).finally(() => outgoing.forget(request.execution))
     },
     acknowledgeResults: workerCopies.acknowledge.bind(workerCopies),
     deleteResults: storage.deleteResults.bind(storage),

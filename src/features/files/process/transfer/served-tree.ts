@@ -1,9 +1,10 @@
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs'
-import { CodedError, toUserPath } from '../../../../base/index.ts'
+import { CodedError, toUserPath, tryOrUndefined } from '../../../../base/index.ts'
 import { isOpenFileInFolder } from '../../../../os/index.ts'
 import { type Entry, encodeManifest, type FileEntry, haveSameStamps } from '../../core/index.ts'
 import { systemErrorCode, toReadError, wrapReadErrors } from '../disk.ts'
 import { sha256 } from './blocks.ts'
+import { PinnedFile } from './pinned-file.ts'
 import type { Hello, TreeMetadata } from './wire.ts'
 
 /** Returns the tree to send in one transfer, given the receiver's hello message. */
@@ -44,6 +45,7 @@ export class ServedTree {
   readonly hash: string
   readonly isFile: boolean
   private readonly init: ServedTreeInit
+  private readonly pinned = new Map<string, PinnedFile>()
 
   constructor(init: ServedTreeInit) {
     this.init = init
@@ -65,6 +67,22 @@ export class ServedTree {
 
   /** Opens a file for sending. Call `check` after reading, to verify that the content matched the manifest. */
   open(entry: FileEntry): OpenFile {
+    const pinned = this.pinned.get(entry.path)
+    return pinned ? wrapPinnedFile(pinned) : wrapOpenFile(...this.openByPath(entry))
+  }
+
+  /** Sends the present version of a file from now on. The caller closes it. @returns `undefined` for a file that may change, or has. */
+  pin(entry: FileEntry): PinnedFile | undefined {
+    const [file, found, tolerates] = tryOrUndefined(() => this.openByPath(entry)) ?? []
+    if (file === undefined || found === undefined) return undefined
+    if (tolerates !== undefined || !tryOrUndefined(() => haveSameStamps(fstatSync(file), found)))
+      return void closeSync(file)
+    const pinned = new PinnedFile(found, file)
+    this.pinned.set(entry.path, pinned)
+    return pinned
+  }
+
+  private openByPath(entry: FileEntry): [file: number, found: FileEntry, tolerates: Tolerance] {
     const { folder, locate, isFollowed = false, tolerates, within } = this.init
     const found = locate?.(entry) ?? entry
     const isElsewhere = typeof found === 'string'
@@ -73,8 +91,8 @@ export class ServedTree {
     const mayLeadOut = within !== undefined && location.startsWith(`${folder}/`)
     if (!mayLeadOut || isOpenFileInFolder(file, within))
       return isElsewhere
-        ? wrapOpenFile(file, entry, 'changes')
-        : wrapOpenFile(file, found, typeof tolerates === 'function' ? tolerates(entry) : tolerates)
+        ? [file, entry, 'changes']
+        : [file, found, typeof tolerates === 'function' ? tolerates(entry) : tolerates]
     closeSync(file)
     throw new CodedError('files.changed', { path: entry.path })
   }
@@ -95,17 +113,37 @@ function open(location: string, entry: FileEntry, isFollowed: boolean): number {
   }
 }
 
+function readFully(file: number, path: string, into: Uint8Array, position: number): void {
+  for (let at = 0; at < into.length;) {
+    const bytes = wrapReadErrors(path, () => readSync(file, into, at, into.length - at, position + at))
+    if (bytes === 0) throw new CodedError('files.changed', { path })
+    at += bytes
+  }
+}
+
+function wrapPinnedFile(pinned: PinnedFile): OpenFile {
+  const path = toUserPath(pinned.entry.path)
+  // Checks before each read too, because the rest of an overwritten file would only keep a slow link busy.
+  const requireIntact = (): number => {
+    if (pinned.descriptor === undefined || pinned.isOverwritten)
+      throw new CodedError('files.changed', { path })
+    return pinned.descriptor
+  }
+  return {
+    read: (into, position) => readFully(requireIntact(), path, into, position),
+    check: () => {
+      requireIntact()
+      pinned.wasSent = true
+    },
+    [Symbol.dispose]: () => undefined,
+  }
+}
+
 function wrapOpenFile(file: number, entry: FileEntry, tolerates: Tolerance): OpenFile {
   const { ino, size } = entry
   const path = toUserPath(entry.path)
   return {
-    read: (into, position) => {
-      for (let at = 0; at < into.length;) {
-        const bytes = wrapReadErrors(path, () => readSync(file, into, at, into.length - at, position + at))
-        if (bytes === 0) throw new CodedError('files.changed', { path })
-        at += bytes
-      }
-    },
+    read: (into, position) => readFully(file, path, into, position),
     check: () => {
       if (tolerates === 'changes') return
       const now = fstatSync(file)
