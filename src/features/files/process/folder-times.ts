@@ -1,6 +1,7 @@
 /** The modification times of folders, by which scripts pick the newest run or delete the oldest backup. A manifest has only those of files and links. */
 
 import { LIMITS, tryOrUndefined } from '../../../base/index.ts'
+import { orderChangeTimes } from './change-times.ts'
 import { setOwnMtime, statIfExists } from './disk.ts'
 
 export type FolderTimes = [path: string, mtimeMs: number][]
@@ -31,9 +32,11 @@ export function setFolderTimes(
   isFolder: (path: string) => boolean,
   placeOf = placeInTree,
 ): void {
-  for (const [path, mtimeMs] of times)
-    if (isFolder(path) && tryOrUndefined(() => statIfExists(placeOf(root, path)))?.isDirectory() === true)
-      setOwnMtime(placeOf(root, path), mtimeMs)
+  const folders = times.filter(
+    ([path]) => isFolder(path) && tryOrUndefined(() => statIfExists(placeOf(root, path)))?.isDirectory(),
+  )
+  for (const [path, mtimeMs] of folders) setOwnMtime(placeOf(root, path), mtimeMs)
+  orderChangeTimes(folders, (path) => placeOf(root, path))
 }
 
 /** A command may set a folder's time back, unless somebody else has changed the folder since its submission. */

@@ -404,7 +404,7 @@ export function sendReplacedFile(folder: string, path: string, into: string): bo
   return Buffer.byteLength(path) <= LIMITS.resultPathBytesMax && tryOrUndefined(send) === true
 }
 
-function copyAtomically(from: string, to: string, part: string): void {
+export function copyAtomically(from: string, to: string, part: string): void {
   try {
     copyFileSync(from, part, constants.COPYFILE_FICLONE)
     setOwnMtime(part, lstatSync(from).mtimeMs)

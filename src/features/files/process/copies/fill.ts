@@ -175,6 +175,7 @@ export async function syncFolderCopy(filling: Filling, running: FilesOperationCo
       barrier: record.barrier,
       moveAway: updater.moveAway,
       modes: 'copied',
+      ordersChangeTimes: true,
       findContent: filling.findContent,
       mtimeOf,
       ...(searches && { preload: (files) => filling.preload(files.filter((file) => !moveIn(file))) }),

@@ -1,4 +1,4 @@
-import { appendFileSync, lstatSync, mkdirSync, renameSync } from 'node:fs'
+import { appendFileSync, lstatSync, mkdirSync, renameSync, unlinkSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { z } from 'zod'
 import { tryOrUndefined } from '../../../../base/index.ts'
@@ -8,7 +8,9 @@ import {
   stampsToNumbers,
   type TransferredFileStamps,
 } from '../../core/index.ts'
+import { listFileTimes, orderChangeTimes } from '../change-times.ts'
 import { readNonEmptyText, statIfExists, staysInsideFolder, systemErrorCode } from '../disk.ts'
+import { copyAtomically } from './changes.ts'
 import type { FolderCopy } from './folder-copies.ts'
 
 const lineSchema = z.tuple([z.string(), z.array(z.number()).length(8)])
@@ -32,20 +34,30 @@ export function restoreResultsToCopy(
   held: string,
   files: readonly FileEntry[],
 ): void {
-  const lines: string[] = []
+  const moved: FileEntry[] = []
   for (const entry of files) {
+    const from = `${held}/${entry.path}`
     const to = `${folder}/${entry.path}`
     try {
       if (!staysInsideFolder(folder, entry.path) || statIfExists(to) !== undefined) continue
       mkdirSync(dirname(to), { recursive: true })
-      renameSync(`${held}/${entry.path}`, to)
-      lines.push(JSON.stringify([entry.path, [...stampsToNumbers(entry), ...stampsToNumbers(lstatSync(to))]]))
+      // The user has separate files. With a hard link, a write or a rename under one name would change the stamps under the other.
+      if (lstatSync(from).nlink > 1) {
+        copyAtomically(from, to, `${held}.part`)
+        unlinkSync(from)
+      } else renameSync(from, to)
+      moved.push(entry)
     } catch (thrown) {
       // A file that cannot be moved is uploaded again when it is needed.
       if (systemErrorCode(thrown) === '') throw thrown
     }
   }
+  orderChangeTimes(listFileTimes(moved), (path) => `${folder}/${path}`)
   try {
+    const lines = moved.map((entry) => {
+      const local = lstatSync(`${folder}/${entry.path}`)
+      return JSON.stringify([entry.path, [...stampsToNumbers(entry), ...stampsToNumbers(local)]])
+    })
     if (lines.length > 0) appendFileSync(stateFile('returned'), `\n${lines.join('\n')}`)
   } catch (thrown) {
     // If the disk is too full for this record, the next transfer compares the files by content.

@@ -10,6 +10,7 @@ import {
   parentOf,
   pathsOf,
 } from '../../core/index.ts'
+import { listFileTimes, orderChangeTimes, withFolderTimes } from '../change-times.ts'
 import { copyAsIs } from '../copy-with-holes.ts'
 import { removeTree, statIfExists, staysInsideFolder } from '../disk.ts'
 import type { TransferSource } from '../protocol.ts'
@@ -85,7 +86,8 @@ async function restoreFiles(
 ): Promise<void> {
   for (const path of left.deleted)
     if (isTaken(path) && staysInsideFolder(folder, parentOf(path))) removeTree(`${folder}/${path}`)
-  for (const entry of filterEntries(left.entries, ({ path }) => isTaken(path))) {
+  const entries = filterEntries(left.entries, ({ path }) => isTaken(path))
+  for (const entry of entries) {
     const to = `${folder}/${entry.path}`
     if (entry.kind !== 'folder' || statIfExists(to)?.isDirectory() === false) removeTree(to)
     if (entry.kind === 'folder') {
@@ -93,4 +95,5 @@ async function restoreFiles(
       chmodSync(to, lstatSync(`${left.folder}/${entry.path}`).mode)
     } else await copyAsIs(`${left.folder}/${entry.path}`, to)
   }
+  orderChangeTimes(withFolderTimes(listFileTimes(entries)), (path) => `${folder}/${path}`)
 }

@@ -30,6 +30,7 @@ import {
   type Versions,
 } from '../../core/index.ts'
 import type { WriteBarrier } from '../barrier.ts'
+import { listFileTimes, orderChangeTimes } from '../change-times.ts'
 import { systemErrorCode } from '../disk.ts'
 import { chooseFolderTime, type FolderTimes, readFolderTimes, setFolderTimes } from '../folder-times.ts'
 import { walk } from '../walk.ts'
@@ -94,6 +95,8 @@ class Placement {
   private readonly mover: ResultMover
   /** Where each result lies, by its own path. */
   private readonly placed = new Map<string, Entry>([['', { kind: 'folder', path: '' }]])
+  /** The results that have got their own names. */
+  private readonly taken: Entry[] = []
   private readonly renamed: ReadonlyMap<string, string>
   private readonly notices = new Map<PathNotice, Set<string>>()
   private readonly beside = new Map<string, Conflict>()
@@ -138,6 +141,7 @@ class Placement {
     for (const entry of entries) this.attempt(entry.path, () => this.place(entry))
     for (const path of journals) this.attempt(path, () => this.delete(path))
     this.mover.end()
+    orderChangeTimes(listFileTimes(this.taken), this.facts.at)
     for (const root of this.trialFolders) tryOrUndefined(() => this.noteLeftOver(root))
     if (topMode !== undefined) setMode(`${folder}/.`, toCopiedMode('folder', topMode))
     const times = folderTimes.flatMap(([path, ms]): FolderTimes => {
@@ -249,6 +253,7 @@ class Placement {
     this.placed.set(entry.path, { ...entry, path: as })
     if (action === 'save') return
     if (as === entry.path) history?.onPlaced(entry)
+    if (as === entry.path) this.taken.push(entry)
     if (action === 'defer' && isFile(entry)) history?.onDeferred(entry, as)
     if (isUnlisted) return void this.beside.set(entry.path, { path: entry.path, as, because: 'unlisted' })
     // The user was told when the first result was deferred.

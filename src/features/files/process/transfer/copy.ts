@@ -28,6 +28,7 @@ import {
   type WantedFile,
 } from '../../core/index.ts'
 import { WriteBarrier } from '../barrier.ts'
+import { listFileTimes, orderChangeTimes, withFolderTimes } from '../change-times.ts'
 import { readNonEmptyText, statIfExists, wrapWriteErrors } from '../disk.ts'
 import { OpenFiles } from '../open-files.ts'
 import type { TransferSource } from '../protocol.ts'
@@ -199,14 +200,15 @@ class Copy {
     } else
       for (const entry of entries) this.put(entry, staging, differing.get(entry.path), same.has(entry.path))
     const readOnly = new Set(this.transfer.told.about?.readOnly)
-    for (const [index, entry] of this.placed.entries.entries()) {
-      if (entry.kind !== 'file' || !differing.has(entry.path)) continue
-      const location = this.at(entry)
-      // As with `cp`, only a new file takes the permissions of its source.
-      if (readOnly.has(entry.path) && differing.get(entry.path) === undefined)
-        chmodSync(location, lstatSync(location).mode & 0o555)
-      this.placed.set(index, lstatSync(location), this.transfer.isSettled({ entry }))
-    }
+    // As with `cp`, only a new file takes the permissions of its source.
+    for (const entry of entries)
+      if (entry.kind === 'file' && readOnly.has(entry.path) && differing.get(entry.path) === undefined)
+        chmodSync(this.at(entry), lstatSync(this.at(entry)).mode & 0o555)
+    if (!this.transfer.told.isFile)
+      orderChangeTimes(withFolderTimes(listFileTimes(entries)), (path) => `${this.to}/${path}`)
+    for (const [index, entry] of this.placed.entries.entries())
+      if (entry.kind === 'file' && differing.has(entry.path))
+        this.placed.set(index, lstatSync(this.at(entry)), this.transfer.isSettled({ entry }))
     staging.remove()
     // A file that was found equal may come from a program that has not synced it.
     const unsynced = entries.map(({ kind, path }) =>

@@ -6,10 +6,13 @@ import {
   type Entry,
   type FolderChanges,
   isDisposableCacheName,
+  parentOf,
   pathsOf,
+  seriesOf,
   type WantedFile,
 } from '../../core/index.ts'
 import type { WriteBarrier } from '../barrier.ts'
+import { listFileTimes, orderChangeTimes } from '../change-times.ts'
 import { makeWritable, removeTree, setOwnMtime, systemErrorCode, wrapWriteErrors } from '../disk.ts'
 import type { TransferSource } from '../protocol.ts'
 import { walk } from '../walk.ts'
@@ -66,6 +69,8 @@ interface Target extends ReceiveOptions {
   readonly entries?: readonly Entry[]
   /** Seeds the wanted files with content already on this machine. Called once their folders exist. */
   readonly preload?: (files: readonly WantedFile[]) => Promise<readonly WantedFile[]>
+  /** A command will see the files where they arrive. */
+  readonly ordersChangeTimes?: boolean
   /** Renames a non-empty folder that occupies the path of an incoming entry. */
   readonly moveAway?: (path: string) => void
 }
@@ -96,8 +101,11 @@ export async function applyChanges(
     barrier.add(folder, pathsOf(changed))
     if (record !== undefined) placed.write(record, barrier)
   }
-  const receive = async (): Promise<ReceiveSummary> =>
-    transfer.receive((await preload?.(changes.files)) ?? changes.files, target)
+  const receive = async (): Promise<ReceiveSummary> => {
+    const summary = await transfer.receive((await preload?.(changes.files)) ?? changes.files, target)
+    if (target.ordersChangeTimes) orderReceivedFiles(transfer, changes, target)
+    return summary
+  }
   try {
     return await receive().finally(save)
   } catch (thrown) {
@@ -105,6 +113,25 @@ export async function applyChanges(
     await barrier.sync()
     throw thrown
   }
+}
+
+/** Includes the unchanged files of the same series of folders, which may be newer than those that have arrived. */
+function orderReceivedFiles(
+  transfer: IncomingTreeTransfer,
+  { files, unchanged }: FolderChanges,
+  { folder, placed }: Target,
+): void {
+  const numbered = files.filter(({ entry }) => /\d/.test(entry.path))
+  if (numbered.length === 0) return
+  const parents = new Set(numbered.map(({ entry }) => seriesOf(parentOf(entry.path))))
+  const neighbours = unchanged.filter(({ present }) => parents.has(seriesOf(parentOf(present.path))))
+  const entries = [...numbered.map(({ entry }) => entry), ...neighbours.map(({ present }) => present)]
+  const touched = orderChangeTimes(listFileTimes(entries), (path) => `${folder}/${path}`)
+  const record = (index: number, { path }: Entry, isSettled: boolean): void => {
+    if (touched.has(path)) placed.set(index, lstatSync(`${folder}/${path}`), isSettled)
+  }
+  for (const file of numbered) record(file.index, file.entry, transfer.isSettled(file))
+  for (const { index, present } of neighbours) record(index, present, true)
 }
 
 /**
