@@ -82,10 +82,23 @@ function valueAt(text: string, context: LineContext): { value: string; length: n
   const after = firstLine(text.slice(start + whole.length))
   if (!/^\s*(#|$)/.test(after)) refuse('has a quote that is not closed, or text after the closing quote')
   const length = start + whole.length + after.length
-  if (quote === '"') return { value: expand(inner, ESCAPE_OR_REFERENCE, context), length }
+  if (quote === '"') {
+    checkWindowsPath(inner, context)
+    return { value: expand(inner, ESCAPE_OR_REFERENCE, context), length }
+  }
   if (/\$\{.*\}|\\\\|\\$/s.test(inner))
     warn('keeps the text in single quotes as it is, like Compose; python-dotenv would change it')
   return { value: inner.replaceAll("\\'", "'"), length }
+}
+
+/** In double quotes, `C:\temp\new` has a tab and a newline. */
+function checkWindowsPath(quoted: string, { refuse, warn }: LineContext): void {
+  const text = quoted.replaceAll('\\\\', '/')
+  if (!/\\[nrt]/.test(text)) return
+  const flaw =
+    'in which double quotes turn `\\t`, `\\n` or `\\r` into a tab or a line break; put a path in single quotes'
+  if (/^[A-Za-z]:\\/.test(text)) refuse(`has a Windows path, ${flaw}`)
+  if (/^\.\.?\\|\\[rt][A-Za-z]|\\[^nrt\W]/.test(text)) warn(`may have a Windows path, ${flaw}`)
 }
 
 /** Replaces references and escapes in one pass, so that an inserted value is not expanded again. */

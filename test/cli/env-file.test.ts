@@ -34,6 +34,7 @@ test.each([
   ['A="hunter2\nB="x"', 'has a quote that is not closed'],
   ["A='hunter'2", 'text after the closing quote'],
   ['A=“hunter2”', 'quotes other than'],
+  ['A="C:\\temp\\hunter2"', 'has a Windows path'],
   ['A=${U-hunter2}', 'not all programs'],
   ['A=${U:-${S}}', 'not all programs'],
   ['A=$${S}', 'not all programs'],
@@ -60,6 +61,12 @@ test.each([
   ['${U}', '', 1],
   ["'${B}'", '${B}', 1],
   ['"\\${B}"', '${B}', 1],
+  ['"C:\\\\temp\\\\new"', 'C:\\temp\\new', 0],
+  ['"C:\\data"', 'C:\\data', 0],
+  ['"KEY\\nabc\\r\\nEND"', 'KEY\nabc\r\nEND', 0],
+  ['"data\\train"', 'data\train', 1],
+  ['".\\new"', '.\new', 1],
+  ['"my\\models\\new"', 'my\\models\new', 1],
   ['a$$', 'a$$', 1],
 ])('A=%s gives %j and %d warnings', (text, value, count) => {
   const warnings: string[] = []

@@ -46,6 +46,14 @@ test('an empty file is enough: its folder goes along, and the command starts in 
   expect((await asked(['--no-project'], deep))?.folder).toBeUndefined()
 })
 
+test.each(['[env]\n"on" = "desk"', 'env = { on = "desk" }'])(
+  '%j sets a variable with the name of an option',
+  async (text) => {
+    write(text)
+    expect(await asked()).toMatchObject({ env: { on: 'desk' }, on: undefined })
+  },
+)
+
 test('the file sets options of `run` under the same names', async () => {
   write(`
 on = "attic"
@@ -129,6 +137,8 @@ test.each([
   ['setup = "x"\nsetup-when = ["src"]', 'invalid setup-when "src": expected a file, not a folder'],
   ['gpus = 1\non = attic', 'invalid line 2 "on = attic": expected TOML with texts in quotes'],
   ['env = { TOKEN = hunter2 }', 'invalid line 1 "env = …": expected TOML with texts in quotes'],
+  ['[env]\nA = "1"\non = "desk"', 'invalid line 3 "on = …": expected the option on above [env]'],
+  ['on = "attic"\r\n[env]\r\nsetup = "x"', 'invalid line 3 "setup = …": expected the option setup above'],
   ['dry-run = true', 'unknown option dry-run'],
 ])('%j is refused, with the file, the key and what it accepts', async (text, sentence) => {
   write(text)

@@ -219,6 +219,12 @@ export const FILE_TRANSFER_ERRORS = {
     2,
     'replace the link with a copy of that file',
   ),
+  'files.ignore_line_outside': entry(
+    'line {line} of {path} matches nothing, because its path does not begin in the folder of that file',
+    400,
+    2,
+    'write the path relative to that folder, such as `/data/private.txt`; for a path outside of it, move the line to a `.populiignore` above that path, or delete it',
+  ),
   'files.no_folder': entry(
     '{path} cannot be uploaded: {reason}',
     404,

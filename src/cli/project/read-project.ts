@@ -63,7 +63,7 @@ export class ProjectReader {
 
   private async table(): Promise<Table> {
     // Loaded lazily, because most commands run without a project file.
-    const { parseToml, readTextFile } = await import('../../node/text-files/index.ts')
+    const { findTomlKeyLine, parseToml, readTextFile } = await import('../../node/text-files/index.ts')
     let text: string
     try {
       text = readTextFile(this.path, LIMITS.writtenFileBytesMax)
@@ -76,13 +76,25 @@ export class ProjectReader {
       )
     }
     // Convert CRLF to LF, because a shell would treat the CR as part of a command's last word.
-    return parseToml(text.replaceAll('\r\n', '\n'), ({ line, got, why, expected }) =>
+    const table = parseToml(text.replaceAll('\r\n', '\n'), ({ line, got, why, expected }) =>
       this.invalid(
         `line ${line}`,
         this.withoutSecret(got),
         `${expected ?? 'TOML with texts in quotes, such as on = "attic"'} (${why})`,
       ),
     )
+    // In TOML, every line below `[env]` is a variable, also one that was appended to the file as an option.
+    const variables = /^\s*\[\s*env\s*\]/m.test(text) ? Object.keys(Object(table['env'])) : []
+    for (const key of variables.filter((one) => this.known.has(one) || SETUP_KEYS.includes(one))) {
+      const line = findTomlKeyLine(text, ['env', key])
+      if (line === undefined || text.split('\n')[line - 1]?.trimStart().startsWith(`"${key}"`)) continue
+      throw this.invalid(
+        `line ${line}`,
+        `${key} = …`,
+        `the option ${key} above [env], or "${key}" in quotes for a variable of that name`,
+      )
+    }
+    return table
   }
 
   /** Masks the value in a line quoted in an error, unless the line sets a known option. An environment variable could hold a secret. */

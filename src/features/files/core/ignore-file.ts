@@ -36,7 +36,8 @@ export class IgnoreFile {
   constructor(name: string, text: string, ignoresCase = false) {
     this.name = name
     this.fold = ignoresCase ? (one) => one.replace(/[A-Z]+/g, (upper) => upper.toLowerCase()) : (one) => one
-    this.rules = text.split('\n').flatMap((line) => parseRule(line, this.fold) ?? [])
+    const lines = name.endsWith('.populiignore') ? text.split('\n').flatMap(listReadings) : text.split('\n')
+    this.rules = lines.flatMap((line) => parseRule(line, this.fold) ?? [])
     const others: [number, IgnoreRule][] = []
     for (const [place, rule] of this.rules.entries()) {
       if (!rule.isForNames || rule.glob.length > 0) {
@@ -92,6 +93,20 @@ function matches({ literal, glob, ending }: IgnoreRule, subject: string): boolea
   return glob.length === 0
     ? subject.length === literal.length
     : matchesGlob(glob, subject.slice(literal.length))
+}
+
+/**
+ * Git matches nothing with `./a`, and takes an indent, quotes, a comment after the pattern, and the backslash of `a\b` for parts of a
+ * name. Its user sees that in `git status`, but nothing shows a line of `.populiignore` that fails, so what was meant counts too.
+ */
+function listReadings(line: string): string[] {
+  const [, sign = '', pattern = ''] = /^\s*(!?)(.*)$/s.exec(line.replace(/(?<!\\)\s#.*/s, '')) ?? []
+  const meant = withoutSpaces(pattern)
+    .replace(/\t+$/, '')
+    .replace(/^(["'])(.*)\1$/s, '$2')
+    .replace(/\\(?=[\p{L}\d_.]|$)/gu, '/')
+    .replace(/(^|\/)(\.?\/)+/g, '/')
+  return line.startsWith('#') || sign + meant === line ? [line] : [line, sign + meant]
 }
 
 function parseRule(line: string, fold: (text: string) => string): IgnoreRule | undefined {

@@ -69,6 +69,34 @@ describe('.populiignore has the last word over .gitignore', () => {
   })
 })
 
+test.each([
+  './sub/private.txt',
+  './sub/',
+  'sub/./private.txt',
+  'sub//private.txt',
+  '.\\sub\\private.txt',
+  '  private.txt\t',
+  'private.txt  # mine',
+  '"sub/private.txt"',
+  'private*\n!./private.md',
+])('%j in .populiignore excludes what was meant', (line) => {
+  write({ '.populiignore': line, 'sub/private.txt': '', 'private.md': '' })
+  expect(going()).toEqual(['private.md'])
+})
+
+test('`./` anchors a line of .populiignore, and matches nothing in .gitignore, as for git', () => {
+  write({ '.populiignore': './a\n  # b\nc #1', '.gitignore': './b', a: '', b: '', 'c #1': '', 'sub/a': '' })
+  expect(going()).toEqual(['b', 'sub/a'])
+})
+
+test.each(['../private.txt', '~/project/private.txt', 'FOLDER/sub/private.txt'])(
+  '%j in .populiignore is refused with its line',
+  (line) => {
+    write({ 'sub/.populiignore': `*.log\n${line.replace('FOLDER', folder)}\n` })
+    expect(going).toThrow(/^line 2 of .*sub\/.populiignore matches nothing/)
+  },
+)
+
 describe.each(['.populiignore', '.gitignore', 'sub/.populiignore', '.git/info/exclude'])('%s', (name) => {
   const utf16 = (text: string): Buffer => Buffer.from(text, 'utf16le')
   const latin1 = (text: string): Buffer => Buffer.from(text, 'latin1')

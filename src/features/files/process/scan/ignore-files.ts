@@ -1,6 +1,6 @@
 /** Finds and reads the ignore files of a folder. */
 
-import { type Dirent, lstatSync, readFileSync, type Stats, statSync } from 'node:fs'
+import { type Dirent, existsSync, lstatSync, readFileSync, type Stats, statSync } from 'node:fs'
 import { dirname, relative, resolve } from 'node:path'
 import { CodedError, tryOrUndefined } from '../../../../base/index.ts'
 import { decodeText, splitLines } from '../../../../node/text-files/index.ts'
@@ -74,7 +74,17 @@ export function findGitFolders(top: string): { own: string; common: string } {
 
 function read(path: string, name: string, ignoresCase = false): IgnoreFile[] {
   const text = readIgnoreText(path)
-  return text === undefined ? [] : [new IgnoreFile(name, text, ignoresCase)]
+  if (text === undefined) return []
+  if (name.endsWith('.populiignore')) refuseOutsideLines(path, text)
+  return [new IgnoreFile(name, text, ignoresCase)]
+}
+
+/** A line that begins outside of its folder matches nothing, so the file that it names would be uploaded. */
+function refuseOutsideLines(path: string, text: string): void {
+  const folder = resolve(path, '..')
+  const isAbsolute = (line: string): boolean => line.startsWith(`${folder}/`) && !existsSync(folder + folder)
+  const at = text.split('\n').findIndex((line) => /^(\.\.|~)\//.test(line) || isAbsolute(line))
+  if (at >= 0) throw new CodedError('files.ignore_line_outside', { path: resolve(path), line: at + 1 })
 }
 
 /** A result may overwrite the target of a link, so the target must not decide that something is uploaded. Git skips such a link. */
