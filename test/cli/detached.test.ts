@@ -153,6 +153,15 @@ test('wait: an unknown task ends the wait for the others', async () => {
   expect(err).toMatch(/^populi: there is no task 99 on this node\n/)
 })
 
+test('wait: a node that stops ends the wait, and names the command that resumes it', async () => {
+  const control = new FakeControl()
+  control.onWait = () => Promise.reject(new CodedError('node.stopping'))
+  expect(await cli(['wait', '81'], { control })).toMatchObject({
+    code: 5,
+    err: expect.stringMatching(/the wait has ended before task 81 has.*`populi wait 81`/s),
+  })
+})
+
 test('wait --json: one task per line', async () => {
   const control = new FakeControl()
   control.onWait = async (id) => ({ ...QUEUED, taskId: id, state: 'cancelled', endedUnixMs: unixMs(NOW) })

@@ -10,6 +10,7 @@ import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest'
 import { controlClient } from '../../bootstrap/testbeds/control-client.ts'
 import type { DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
+import { taskId as toTaskId } from '../../src/base/index.ts'
 import { NIGHTLY } from '../nightly.ts'
 import { untilAllSee, untilConnected, untilTask } from './support/conditions.ts'
 import { closeLid, TestMesh, typedIn } from './support/mesh.ts'
@@ -269,6 +270,24 @@ it('3 real nodes: while its keeper is off, a task is followed at its worker, or 
   await writeFile(join(outside, 'go'), '')
   expect((await typed(laptop, 'wait', running)).code).toBe(0)
   expect(await readdir(outside)).toEqual(['go'])
+})
+
+it('3 real nodes: a node that stops ends a wait and a follow with exit code 5, and the task at the keeper goes on', async () => {
+  const id = await submit(['--on', 'desk', '--keeper', 'nas'], `echo begun; ${until('go')}`)
+  const client = controlClient(laptop.dataDir)
+  const begun = Promise.withResolvers<void>()
+  const { signal } = new AbortController()
+  const ends = Promise.allSettled([
+    client.wait(toTaskId(id), signal),
+    client.logs(toTaskId(id), { follow: true, tail: undefined }, async () => begun.resolve(), signal),
+  ])
+  await begun.promise
+  await laptop.end('SIGTERM')
+  onTestFinished(async () => void (laptop.pid === 0 && (await laptop.up())))
+  const stopped = { reason: { code: 'node.stopping', exitCode: 5 } }
+  expect(await ends).toMatchObject([stopped, stopped])
+  await writeFile(join(outside, 'go'), '')
+  await untilTask(nas, id, { state: 'completed' })
 })
 
 it('3 real nodes: a conflict is reported by the step that has made the file, although one download brings both steps', async () => {

@@ -1,5 +1,13 @@
 import type { Command } from 'commander'
-import { listTasksOfRanges, type Notice, notice, type TaskId, taskId } from '../../base/index.ts'
+import {
+  CodedError,
+  isErrorWithCode,
+  listTasksOfRanges,
+  type Notice,
+  notice,
+  type TaskId,
+  taskId,
+} from '../../base/index.ts'
 import type { TaskView } from '../../node/control/index.ts'
 import { ArrayProgress } from '../array-progress.ts'
 import { addCommand, type Cli, VERBOSE_OPTION } from '../command.ts'
@@ -132,7 +140,7 @@ async function wait(cli: Cli, found: readonly TaskId[], quiet: boolean, isNamed:
     const codes = await Promise.all(
       found.map(async (id) => {
         if (!quiet) await warnIfUnreachable(cli, id)
-        const task = await cli.client.wait(id, leave.signal)
+        const task = await cli.client.wait(id, leave.signal).catch((thrown) => throwWaitError(id, thrown))
         const error = quiet ? '' : await cli.errorOutput(task, 'stderr')
         await progress.clear()
         if (error !== '') await cli.say(error)
@@ -160,6 +168,15 @@ async function wait(cli: Cli, found: readonly TaskId[], quiet: boolean, isNamed:
     leave.abort()
     await progress.end()
   }
+}
+
+function throwWaitError(id: TaskId, thrown: unknown): never {
+  if (!isErrorWithCode(thrown, 'node.stopping')) throw thrown
+  throw CodedError.fromShape({
+    code: 'node.stopping',
+    message: `the node is stopping, so the wait has ended before task ${id} has`,
+    hint: `start it again with \`populi up\`, then type \`populi wait ${id}\``,
+  })
 }
 
 /** A user who waits only for the last step of a pipeline would not learn what has happened to the files of earlier steps. */

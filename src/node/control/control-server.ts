@@ -144,7 +144,10 @@ export class ControlServer {
       else await invoke(stream.report, stream.signal)
       stream.end()
     } catch (thrown) {
-      stream.fail(this.coded(thrown))
+      const error = this.coded(thrown)
+      // A call that was forwarded to another machine knows only that it was aborted, and not why.
+      const isStopped = this.stopping.signal.aborted && error.code === 'operation.cancelled'
+      stream.fail(isStopped ? new CodedError('node.stopping') : error)
     }
   }
 
