@@ -1,5 +1,8 @@
 /** The four questions about past runs, after two sweeps from branches that no longer exist. */
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { controlClient } from '../../bootstrap/testbeds/control-client.ts'
+import { handleDashboardCall } from '../../src/features/dashboard/node/page-calls.ts'
+import type { DashboardApi } from '../../src/features/dashboard/spec.ts'
 import { TestMesh } from './support/mesh.ts'
 import { UserShell } from './support/user-shell.ts'
 
@@ -131,6 +134,41 @@ populi wait -q $(populi submit --files --on desk --name columns --grid a=nan,1 -
     ['highest', true, { a: '1', b: '8' }],
   ])
   expect((await user.type('populi best columns --highest --lowest')).code).toBe(2)
+})
+
+it('the dashboard downloads the own result of each member, or names the task that has replaced it', async () => {
+  const { dataDir } = mesh.get('laptop')
+  const user = new UserShell(mesh.get('laptop'))
+  const control = controlClient(dataDir)
+  const call = (name: string, body: object) =>
+    handleDashboardCall(name, {
+      ...{ control, dataDir, body: JSON.stringify(body) },
+      ...{ rights: { refusalHere: () => undefined }, browser: { may: ['files'] } },
+    } as never)
+  const download = async (array: string, member: number) => {
+    const taskId = `${Number(array) + member}`
+    const { files } = (await call('results', { taskId })) as DashboardApi['results']['gets']
+    const [file] = files
+    if (file?.refusal) return file.refusal
+    return atob(
+      ((await call('result', { ...file, taskId, from: 0 })) as DashboardApi['result']['gets']).base64,
+    )
+  }
+  const sweep = async (options: string, script: string) => {
+    const id = await user.out(
+      `populi submit --files --on desk --keeper here --array 1-3 ${options} -- sh -c '${script}'`,
+    )
+    await user.does(`populi wait ${id}`)
+    return { id, got: await Promise.all([1, 2, 3].map((member) => download(id, member))) }
+  }
+  // No member ends before all have begun.
+  const meet = `touch ${user.folder}/../$POPULI_ARRAY_INDEX; until [ $(ls ${user.folder}/.. | grep -c ^[123]) = 3 ]; do sleep 0.1; done`
+  const write = 'printf $POPULI_ARRAY_INDEX >model.bin'
+  expect((await sweep('--at-once 3', `${meet}; ${write}`)).got).toEqual(['1', '2', '3'])
+  const { id, got } = await sweep('--at-once 1', `${write}; printf x >>model.bin`)
+  const replaced = `task ${Number(id) + 3} has replaced it`
+  expect(got).toEqual([replaced, replaced, '3x'])
+  expect((await sweep('--at-once 1', 'printf 3x >model.bin')).got[2]).toBe('3x')
 })
 
 it('diff shows no .envrc, no stored secret and no value of a variable', async () => {

@@ -28,13 +28,16 @@ test('only a listed, regular and unreplaced file inside the own folder is read',
   } as const
   const task: TaskView = { ...DONE, folder: { path, home } }
   const read = async (name: string, tasks = [task], more = {}) =>
-    readResultPiece(tasks, {
-      taskId: task.taskId,
-      name,
-      from: 0,
-      modifiedUnixMs: (await stat(join(path, name))).mtimeMs,
-      ...more,
-    })
+    readResultPiece(
+      { tasks, dataDir: root, findMaker: async () => undefined },
+      {
+        taskId: task.taskId,
+        name,
+        from: 0,
+        modifiedUnixMs: (await stat(join(path, name))).mtimeMs,
+        ...more,
+      },
+    )
 
   expect((await read('model')).next).toBe(piece)
   expect(await read('model', [task], { from: piece })).toEqual({ base64: btoa('end'), next: undefined })

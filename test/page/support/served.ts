@@ -25,6 +25,7 @@ export async function served(view: Partial<OverviewView> = {}, role: Role = 'adm
   const audit = new AuditRecorder({ record: () => undefined, listen: () => () => undefined }, DESK)
   const start = async () => {
     const dashboard = new Dashboard({
+      dataDir: '/nonexistent',
       clock: time,
       scheduler: time,
       logger: silentLogger,

@@ -26,6 +26,7 @@ import { createMetricCaches } from './metric-cache.ts'
 import { handleDashboardCall, PAGE_CONTROL_CALLS } from './page-calls.ts'
 
 interface DashboardInit extends Pick<OpenNodeResources, 'clock' | 'scheduler' | 'logger' | 'audit'> {
+  readonly dataDir: string
   readonly stores: { readonly meta: Pick<OpenNodeResources['stores']['meta'], 'get' | 'put'> }
   readonly identity: Pick<OpenNodeResources['identity'], 'nodeId'>
   readonly rights: RoleGuard
@@ -112,6 +113,7 @@ export class Dashboard {
         browser,
         metrics: this.metrics,
         self: identity.nodeId,
+        dataDir: this.init.dataDir,
         body,
       })
     await this.browsers.signOut(browser.id)

@@ -5,7 +5,15 @@
  */
 
 import { z } from 'zod'
-import { type Clock, CodedError, LIMITS, type NodeId, quoteForShell, taskId } from '../../../base/index.ts'
+import {
+  type Clock,
+  CodedError,
+  isErrorWithCode,
+  LIMITS,
+  type NodeId,
+  quoteForShell,
+  taskId,
+} from '../../../base/index.ts'
 import { type Client, CORE_CALLS, steerRequestSchema, taskQuerySchema } from '../../../node/control/index.ts'
 import { type EventSink, fromJson } from '../../../node/index.ts'
 import { ADMIN, type RoleGuard } from '../../../node/roles/index.ts'
@@ -21,7 +29,7 @@ import { RUN_CALLS } from '../../runs/spec.ts'
 import { SCHEDULE_CALLS } from '../../schedules/spec.ts'
 import type { BrowserSessionView, DashboardApi, DashboardRight } from '../spec.ts'
 import type { MetricCaches } from './metric-cache.ts'
-import { listResultFiles, readResultPiece } from './result-files.ts'
+import { listResultFiles, type ResultSources, readResultPiece } from './result-files.ts'
 import { collectSweepTable } from './sweep-table.ts'
 import { fetchTaskContent } from './task-content.ts'
 import { collectTaskCurves } from './task-curves.ts'
@@ -43,6 +51,7 @@ interface Asked {
   readonly control: Client<typeof PAGE_CONTROL_CALLS>
   readonly rights: RoleGuard
   readonly self: NodeId
+  readonly dataDir: string
   readonly clock: Clock
   readonly events: EventSink
   readonly browser: BrowserSessionView
@@ -128,10 +137,9 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<DashboardApi[C
     return { line: (await readLastLines(allowed(asked, 'logs'), id)).all.at(-1) }
   },
   results: async (asked) => ({
-    files: await listResultFiles(await allowed(asked, 'tasks').tasks(), readInput(asked, taskSchema).taskId),
+    files: await listResultFiles(await readResultSources(asked), readInput(asked, taskSchema).taskId),
   }),
-  result: async (asked) =>
-    readResultPiece(await allowed(asked, 'tasks').tasks(), readInput(asked, resultSchema)),
+  result: async (asked) => readResultPiece(await readResultSources(asked), readInput(asked, resultSchema)),
   machine: async (asked) => {
     const { node } = readInput(asked, machineSchema)
     const query = { kinds: MACHINE_EVENTS, node, sinceUnixMs: undefined, limit: LIMITS.pageEventsMax }
@@ -263,6 +271,17 @@ export function handleDashboardCall(name: string, asked: Asked): Promise<object>
 
 const readInput = <Input>({ body }: Asked, schema: z.ZodType<Input>): Input =>
   fromJson(schema, body, 'request')
+
+async function readResultSources(asked: Asked): Promise<ResultSources> {
+  const findMaker = (path: string) =>
+    allowed(asked, 'findMaker')
+      .findMaker({ path })
+      .then(
+        ({ taskId: id }) => id,
+        (thrown: unknown) => (isErrorWithCode(thrown, 'files.no_maker') ? undefined : Promise.reject(thrown)),
+      )
+  return { tasks: await allowed(asked, 'tasks').tasks(), dataDir: asked.dataDir, findMaker }
+}
 
 const seesMesh = ({ rights }: Asked): boolean => rights.refusalHere(ADMIN) === undefined
 

@@ -4,72 +4,102 @@
  */
 import { constants } from 'node:fs'
 import { lstat, open, realpath } from 'node:fs/promises'
-import { CodedError, formatSize, LIMITS } from '../../../base/index.ts'
+import { CodedError, formatSize, includesTask, LIMITS, rangesOfTask } from '../../../base/index.ts'
 import type { TaskView } from '../../../node/control/index.ts'
 import type { DashboardApi, ResultFile } from '../spec.ts'
 
-function resultNamesOf({ folder }: TaskView): readonly string[] {
+export interface ResultSources {
+  /** The tasks of this machine. */
+  readonly tasks: readonly TaskView[]
+  readonly dataDir: string
+  /** The task whose download has made a file, unless the file has changed since. */
+  readonly findMaker: (path: string) => Promise<string | undefined>
+}
+
+function resultNamesOf({ folder, array }: TaskView): readonly string[] {
   if (folder?.home?.state !== 'home' || folder.isCopy) return []
   const { names, beside, refused = [] } = folder.home
-  // After a conflict, the original name is a file of the user, unless another array member wrote it.
+  // After a conflict, the original name is another file. Only in an array as a whole can it be an own result too.
   const placed = names.map(
-    (name) => beside.find(({ path, isCollision }) => path === name && !isCollision)?.as ?? name,
+    (name) => beside.find(({ path, isCollision }) => path === name && !(isCollision && array))?.as ?? name,
   )
   return [...new Set(placed)].filter((name) => !refused.includes(name))
 }
 
-async function inspect(tasks: readonly TaskView[], task: TaskView, name: string) {
-  const { taskId, folder } = task
-  if (folder === undefined) return undefined
+async function findRegularFile(root: string, name: string) {
   try {
     // The path is not normalized, so `..` and a symbolic link both make it differ from the real one.
-    const path = `${await realpath(folder.path)}/${name}`
+    const path = `${await realpath(root)}/${name}`
     const stats = await lstat(path)
-    if (!stats.isFile() || (await realpath(path)) !== path) return undefined
-    const later = tasks.find(
-      (other) =>
-        other.folder?.path === folder.path &&
-        other.partOf === undefined &&
-        other.taskId !== (task.partOf ?? taskId) &&
-        (other.folder.home?.atUnixMs ?? 0) > (folder.home?.atUnixMs ?? 0) &&
-        resultNamesOf(other).includes(name),
-    )
-    const tooLarge =
-      stats.size > LIMITS.pageResultBytesMax
-        ? `it is larger than ${formatSize(LIMITS.pageResultBytesMax)}`
-        : undefined
-    const refusal = later ? `task ${later.taskId} has replaced it` : tooLarge
-    return { path, stats, file: { name, bytes: stats.size, modifiedUnixMs: stats.mtimeMs, refusal } }
+    return stats.isFile() && (await realpath(path)) === path ? { path, stats } : undefined
   } catch {
     return undefined
   }
 }
 
+/** If concurrent commands have written one path, the other versions lie in the data folder, each with the id of its task in its name. */
+function findCollidedVersion({ tasks, dataDir }: ResultSources, { taskId }: TaskView, name: string) {
+  const root = `${dataDir}/files/displaced`
+  const label = new RegExp(String.raw`\.from-[^/]+-${taskId}(?=(\.[^/]*)?$)`)
+  const saved = tasks
+    .flatMap(({ folder }) => folder?.home?.collided ?? [])
+    .flatMap((path) => (path.startsWith(`${root}/`) ? path.slice(root.length + 1) : []))
+    .find((path) => label.test(path) && path.replace(/^\d+\//, '').replace(label, '') === name)
+  return saved === undefined ? undefined : findRegularFile(root, saved)
+}
+
+/** The other task whose result has the name now. If the file was edited since, that is the one whose download was later. */
+async function findReplacer({ tasks, findMaker }: ResultSources, task: TaskView, name: string, path: string) {
+  const isOther = (id: string): boolean => id !== task.partOf && !includesTask(rangesOfTask(task), id)
+  const maker = await findMaker(path)
+  if (maker !== undefined) return isOther(maker) ? maker : undefined
+  return tasks.find(
+    (other) =>
+      isOther(other.taskId) &&
+      other.folder?.path === task.folder?.path &&
+      (other.folder?.home?.atUnixMs ?? 0) > (task.folder?.home?.atUnixMs ?? 0) &&
+      resultNamesOf(other).includes(name),
+  )?.taskId
+}
+
+async function inspect(sources: ResultSources, task: TaskView, name: string) {
+  const saved = await findCollidedVersion(sources, task, name)
+  const found = saved ?? (task.folder && (await findRegularFile(task.folder.path, name)))
+  if (found === undefined) return undefined
+  const { path, stats } = found
+  const replacer = saved ? undefined : await findReplacer(sources, task, name, path)
+  const tooLarge =
+    stats.size > LIMITS.pageResultBytesMax
+      ? `it is larger than ${formatSize(LIMITS.pageResultBytesMax)}`
+      : undefined
+  const refusal = replacer ? `task ${replacer} has replaced it` : tooLarge
+  return { path, stats, file: { name, bytes: stats.size, modifiedUnixMs: stats.mtimeMs, refusal } }
+}
+
 const NO_FILE = 'the folder on this machine has no such result'
 
-/** @param tasks the tasks of this machine. */
 export async function listResultFiles(
-  tasks: readonly TaskView[],
+  sources: ResultSources,
   taskId: string,
 ): Promise<readonly ResultFile[]> {
-  const task = tasks.find((one) => one.taskId === taskId)
+  const task = sources.tasks.find((one) => one.taskId === taskId)
   if (task === undefined) return []
   return Promise.all(
     resultNamesOf(task).map(
       async (name) =>
-        (await inspect(tasks, task, name))?.file ?? { name, bytes: 0, modifiedUnixMs: 0, refusal: NO_FILE },
+        (await inspect(sources, task, name))?.file ?? { name, bytes: 0, modifiedUnixMs: 0, refusal: NO_FILE },
     ),
   )
 }
 
 /** @throws CodedError `page.no_result` */
 export async function readResultPiece(
-  tasks: readonly TaskView[],
+  sources: ResultSources,
   { taskId, name, modifiedUnixMs, from }: DashboardApi['result']['asks'],
 ): Promise<DashboardApi['result']['gets']> {
   const refused = (why: string): CodedError => new CodedError('page.no_result', { taskId, name, why })
-  const task = tasks.find((one) => one.taskId === taskId && resultNamesOf(one).includes(name))
-  const found = task && (await inspect(tasks, task, name))
+  const task = sources.tasks.find((one) => one.taskId === taskId && resultNamesOf(one).includes(name))
+  const found = task && (await inspect(sources, task, name))
   if (found === undefined) throw refused(NO_FILE)
   if (found.file.refusal !== undefined) throw refused(found.file.refusal)
   const handle = await open(
