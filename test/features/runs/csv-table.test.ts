@@ -125,7 +125,7 @@ const table = fc.record({
 test.skipIf(!existsSync(PYTHON))(
   "300 tables of Python's csv and pandas give the right numbers, or the cause",
   async () => {
-    const drawn = await fc.sample(table, 300)
+    const drawn = await fc.sample(table, { numRuns: 300 })
     const asked = drawn.map(({ dialect, names, rows }) => ({
       ...dialect,
       names,
