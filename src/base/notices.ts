@@ -129,8 +129,8 @@ export const NOTICES = {
       'only the last --on counts; to run on several machines, type the command once for each, or use --everywhere for all',
     'task.placeholder': '{word} is passed on as it is; {advice}',
     'task.env_file': '{cause}',
-    'task.variables_kept':
-      'the new task has the variables of the first submission, and this shell differs in {names}; `--env {first}=VALUE` changes one',
+    'task.variables_changed':
+      'the new task has the variables of this shell, which differ from those of task {task} in {names}; `--same-code` takes its files and variables',
     'task.variables_left_out': 'the task does not get {names}, because {cause}',
     'task.setup_skipped': 'the setup of {path} does not run, because {cause}',
     'task.may_suspend':

@@ -244,6 +244,12 @@ export interface CliFeature extends SettingsContributor, TaskOptionsProvider {
   listSubmitNotices?(cli: Cli, task: TaskView, request: RunRequest): Promise<readonly Notice[]>
   /** `populi retry`: the same for the task that it has made. */
   listRetryNotices?(cli: Cli, task: TaskView): Promise<readonly Notice[]>
+  /** `populi retry`: the exported variables that the task would get from this shell. @returns `undefined` if it keeps its own. */
+  readRetryVariables?(
+    cli: Cli,
+    task: TaskId,
+    changes: RetryChanges | undefined,
+  ): Promise<{ values: RunRequest['exportedValues']; notices: readonly Notice[] } | undefined>
   /** `populi retry`: the logins of this machine, as variables. */
   readLogins?(io: CliIo): Promise<Readonly<Record<string, string>>>
   /** Why this machine has to stay on, although a keeper has the task. */

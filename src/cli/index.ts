@@ -77,4 +77,4 @@ export {
 export { addTaskSelection, selectTasks, TASK_SINCE_MS_MAX, type TaskSelection } from './task-selection.ts'
 export { awaitBestEffort } from './unless-slow.ts'
 export { promptWithoutEcho } from './unseen-input.ts'
-export { collectRetrySecrets } from './variable-options.ts'
+export { collectRetrySecrets, resolveTaskVariables } from './variable-options.ts'

@@ -99,17 +99,40 @@ it('3 real nodes: a keeper gives the members their values with the laptop off, a
   expect(await listFilesWith(hidden)).toEqual([])
 })
 
-it('3 real nodes: a retry keeps the variables, names those that the shell has changed, and reads a login again', async () => {
-  const user = new UserShell(laptop, { POPULI_INPUTS: 'all', HF_HOME: '../hub' })
-  await user.does(`mkdir ../hub; echo hf_firstMadeUpToken >../hub/token; echo 'import transformers' >train.py
-    echo 'echo $LR $SEED $HF_TOKEN; echo $HF_TOKEN | cut -c4-8' >run.sh`)
-  const read = (id: string) => user.out(`populi wait ${id} >&2; populi logs ${id}`)
-  const id = await user.out('LR=0.5 populi submit --files --on attic -- SEED=1 sh run.sh')
-  expect(await read(id)).toMatch(/^0.5 1 \*+\nfirst/)
-  const { out, err } = await user.does(
-    `echo hf_otherMadeUpToken >../hub/token; LR=0.1 EPOCHS=2 populi retry ${id}`,
-  )
-  expect(err).toContain('this shell differs in EPOCHS, LR;')
-  expect(await read(out)).toMatch(/^0.5 1 \*+\nother/)
-  expect((await user.does(`LR=0.5 populi retry --same-code ${id}`)).err).not.toContain('differs')
+it.each(['here', 'desk'])(
+  '3 real nodes, keeper %s: a retry takes the variables and the login of now, and `--same-code` the old variables',
+  async (keeper) => {
+    const user = new UserShell(laptop, { POPULI_INPUTS: 'all', HF_HOME: '../hub' })
+    await user.does(`mkdir ../hub ../data ../other; echo hf_firstMadeUpToken >../hub/token; echo 'import transformers' >train.py
+    echo 'echo $LR $SEED $EPOCHS $DEBUG $DATASET $HF_TOKEN; echo $HF_TOKEN | cut -c4-8' >run.sh`)
+    const read = (id: string) => user.out(`populi wait ${id} >&2; populi logs ${id}`)
+    const id = await user.out(
+      `LR=0.5 DEBUG=on DATASET=../data populi submit --files --on attic --keeper ${keeper} -- SEED=1 sh run.sh`,
+    )
+    expect(await read(id)).toMatch(/^0.5 1 on ..\/data \*+\nfirst/)
+    const { out, err } = await user.does(
+      `echo hf_otherMadeUpToken >../hub/token; LR=0.1 EPOCHS=2 SEED=9 DATASET=../data populi retry ${id}`,
+    )
+    expect(err).toContain(`which differ from those of task ${id} in DEBUG, EPOCHS, LR;`)
+    expect(await read(out)).toMatch(/^0.1 1 2 ..\/data \*+\nother/)
+    expect(await read(await user.out(`LR=7 populi retry --same-code ${id}`))).toMatch(/^0.5 1 on /)
+    const moved = await user.does(`LR=0.1 EPOCHS=2 DATASET=../other populi retry ${out}`)
+    expect(moved.err).toMatch(/ in DATASET;.*does not get DATASET, because it has a path that stays/s)
+    expect(await read(moved.out)).toMatch(/^0.1 1 2 \*+\n/)
+  },
+)
+
+it('3 real nodes: `retry --failed` takes the variables of now, unless the task was submitted without any', async () => {
+  const user = new UserShell(laptop, { POPULI_INPUTS: 'all' })
+  for (const [level, printed] of [
+    ['project', 'lr=2'],
+    ['git', 'lr='],
+  ]) {
+    const id = await user.out(
+      `LR=1 populi submit --inputs ${level} --files --on attic --keeper desk --array 1-2 -- sh -c 'echo lr=$LR; [ $POPULI_ARRAY_INDEX = 1 ]'`,
+    )
+    await user.type(`populi wait ${id}`)
+    const again = await user.out(`LR=2 populi retry --failed ${id}`)
+    expect(await outputAtEnd(again, 1)).toBe(`${printed}\n`)
+  }
 })

@@ -44,7 +44,7 @@ const TESTED_BY: Partial<Record<NoticeCode, readonly [file: string, expected: st
   'task.last_machine': ['cli/habits', 'only the last --on'],
   'task.placeholder': ['cli/array-options', 'is passed on as it is'],
   'task.variables_left_out': ['cli/exported-variables', 'does not get'],
-  'task.variables_kept': ['e2e/exported-variables', 'this shell differs in'],
+  'task.variables_changed': ['e2e/exported-variables', 'which differ from those of task'],
   'task.env_file': ['cli/secrets', 'has no variables'],
   'task.setup_skipped': ['cli/project', 'setup .* does not run'],
   'task.may_suspend': ['packages/awake', 'may suspend during'],

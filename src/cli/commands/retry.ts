@@ -39,7 +39,7 @@ export function addRetryCommand(cli: Cli, program: Command): void {
     summary: 'submit a task again, or correct one that waits',
     usualOptions: ['--failed', '--same-code', '--force', '--on', '--min-vram', '--env', '--timeout'],
     description:
-      'Prints the id of a new task with the same command and options, except --deadline. Any option of `submit`, and a new command after --, changes them. A task that still waits is replaced, and the new one keeps its place and the tasks that come after it. Otherwise it waits only for those tasks in --after that were retried too. A folder is uploaded as it is now. For a task of a keeper, that holds only on the machine where it was typed. The results of the tasks that the old one came after still replace newer files. Secrets are read again from this shell, their env file or the store.',
+      'Prints the id of a new task with the same command and options, except --deadline. Any option of `submit`, and a new command after --, changes them. A task that still waits is replaced, and the new one keeps its place and the tasks that come after it. Otherwise it waits only for those tasks in --after that were retried too. A folder is uploaded as it is now, with the variables that this shell exports. For a task of a keeper, that holds only on the machine where it was typed. The results of the tasks that the old one came after still replace newer files. Secrets are read again from this shell, their env file or the store.',
     examples: [
       'populi retry 4711',
       'populi retry --failed sweep --min-vram 20GiB',
@@ -65,7 +65,7 @@ export function addRetryCommand(cli: Cli, program: Command): void {
     .argument('[command...]', 'another program and its arguments; put -- before them')
     .option(
       '--same-code',
-      'use the files that the task was submitted with, instead of the folder as it is now',
+      'use the files and exported variables that the task was submitted with, instead of those of now',
     )
     .option('--failed', 'repeat only what failed, was cancelled or never started')
     .option(
@@ -90,10 +90,15 @@ async function retry(
   if (options.sameCode) return await repeatWithSameCode(cli, task, options, typed)
   refuseConflictingOptions('--failed', onlyFailed ? { '--array': options.array, '--each': options.each } : {})
   const secrets = await collectRetrySecrets(cli, task, options, undefined, typed)
+  const variables = await cli.features
+    .find((one) => one.readRetryVariables)
+    ?.readRetryVariables?.(cli, task, typed.changes)
   if (force === true) await giveUp(cli, task)
   const begunUnixMs = cli.io.now()
   const request = { onlyFailed: onlyFailed && !members, replacesWaiting: !members, ...secrets }
-  const changes = members ? { ...NO_CHANGES, ...typed.changes, members } : typed.changes
+  const exportedValues = variables?.values
+  const changes =
+    (members ?? exportedValues) ? { ...NO_CHANGES, ...typed.changes, members, exportedValues } : typed.changes
   const again = await (changes
     ? cli.client.retryChanged(task, { ...request, changes })
     : cli.client.retry(task, request)
@@ -124,6 +129,7 @@ async function retry(
     [
       old ? listMissingFiles(old, cli.io.now()) : [],
       sent ? listUploadNotices(sent, inside) : [],
+      variables?.notices ?? [],
       await listFeatureNotices(cli, again),
       differences.flatMap((difference) => notice('task.retry_differs', { difference })),
       old?.folder?.home?.state === 'home' && (isFresh || (old.restartsAlways && !old.server)) && !cli.json

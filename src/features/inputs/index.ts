@@ -2,7 +2,7 @@
 
 import { defineFeature } from '../feature.ts'
 import { completeFoundInputs, planTask } from './cli/plan-task.ts'
-import { listRetryNotices, readLogins } from './cli/retries.ts'
+import { listRetryNotices, readLogins, readRetryVariables } from './cli/retries.ts'
 import { INPUT_LEVELS } from './core/plan.ts'
 
 export const inputsFeature = defineFeature({
@@ -25,5 +25,6 @@ export const inputsFeature = defineFeature({
   planInputs: planTask,
   completeRequest: completeFoundInputs,
   readLogins,
+  readRetryVariables,
   listRetryNotices,
 })

@@ -84,11 +84,16 @@ export const RUN_CALLS = {
     route: 'POST /v1/runs/variables',
     roles: SUBMITTING_ROLES,
     input: z.object({ task: taskIdField }),
-    output: z.object({ env: absent(names), secrets: absent(names) }),
+    output: z.object({
+      env: absent(names),
+      secrets: absent(names),
+      /** The names of its exported variables. Absent if it was submitted without those of its shell. */
+      exported: optional(list(text)),
+    }),
     isSlow: true,
     audit: NO_AUDIT,
   }),
-  /** The names of those exported variables of a shell that a task with a folder lacks, or has with another value. */
+  /** The names in which these exported variables differ from those of a task with a folder. */
   listOtherVariables: defineCall({
     route: 'POST /v1/runs/other-variables',
     roles: SUBMITTING_ROLES,

@@ -78,14 +78,17 @@ export function applyRetryChanges(
 
 function combineVariables(
   old: RunRequest,
-  { env, secrets = {} }: RetryChanges,
-): Pick<RunRequest, 'env' | 'secrets'> {
+  { env, secrets = {}, exportedValues }: RetryChanges,
+): Pick<RunRequest, 'env' | 'secrets' | 'exported' | 'exportedValues'> {
   const without = <Value>(all: Readonly<Record<string, Value>> = {}, names: object): Record<string, Value> =>
     Object.fromEntries(Object.entries(all).filter(([name]) => !Object.hasOwn(names, name)))
   const sources = { ...without(old.secrets, env), ...secrets }
   return {
     env: { ...without(old.env, secrets), ...env },
     secrets: Object.keys(sources).length > 0 ? sources : undefined,
+    // The variables of today's shell replace the old ones as a whole, so that `unset` has an effect too.
+    ...(exportedValues && { exported: undefined }),
+    ...(exportedValues && Object.keys(exportedValues).length > 0 && { exportedValues }),
   }
 }
 
@@ -108,9 +111,8 @@ function chooseEnvironment(
   { argv = old.argv, environment, dropsEnvironment }: RetryChanges,
 ): RunRequest['environment'] {
   if (dropsEnvironment) return undefined
-  return environment?.prefix === undefined && argv[0] === old.argv[0]
-    ? (old.environment ?? environment)
-    : environment
+  const isActive = environment?.prefix !== undefined && (environment.isNamed || !environment.isInterpreter)
+  return !isActive && argv[0] === old.argv[0] ? (old.environment ?? environment) : environment
 }
 
 type ArrayRequest = NonNullable<RunRequest['array']>

@@ -201,7 +201,7 @@ class Planner {
     } = request.folder ?? {}
     const [cwd, home] = [join(folder, inside), resolveHomeFolder(io)]
     const answers = this.ignoresAnswers ? {} : this.stored.readProject(folder)
-    const variables = listShellVariables(cli, flags, request)
+    const variables = listShellVariables(cli, listGivenNames(flags, request))
     const loginTerms = Object.values(LOGIN_PACKAGES).flat()
     const datasets = [
       ...(flags.dataset ?? []).map((one) => absolutePath(io, one.replace(/^~(?=\/)/, home))),
@@ -218,9 +218,7 @@ class Planner {
       ...{ folder, inside, home, isThorough },
       argv: request.argv,
       command: [...request.argv, ...Object.values(request.env), ...listArrayWords(flags)],
-      variables: variables
-        .filter(({ kind }) => kind === 'ordinary')
-        .map(({ name, value }) => ({ name: spellVariable(name), value, isUsed: isReadByLibraries(name) })),
+      variables: listSurveyedVariables(variables),
       terms: [
         ...new Set([
           ...variables.flatMap(({ name }) => listVariableTerms(name)),
@@ -261,14 +259,23 @@ export function readLevelVariable({ io }: Cli): InputLevel | undefined {
   return level
 }
 
-function listShellVariables({ io }: Cli, flags: InputFlags, { env }: RunRequest): ShellVariable[] {
-  const layers = [flags, flags.projectVariables]
-  const given = new Set([
-    ...Object.keys(env),
-    ...layers.flatMap((one) => [...Object.keys(one?.env ?? {}), ...(one?.secret ?? [])]),
-  ])
+const listGivenNames = (flags: InputFlags, { env }: RunRequest): string[] => [
+  ...Object.keys(env),
+  ...[flags, flags.projectVariables].flatMap((one) => [
+    ...Object.keys(one?.env ?? {}),
+    ...(one?.secret ?? []),
+  ]),
+]
+
+export const listSurveyedVariables = (variables: readonly ShellVariable[]) =>
+  variables
+    .filter(({ kind }) => kind === 'ordinary')
+    .map(({ name, value }) => ({ name: spellVariable(name), value, isUsed: isReadByLibraries(name) }))
+
+/** @param given the names that options set. */
+export function listShellVariables({ io }: Cli, given: readonly string[]): ShellVariable[] {
   return Object.entries(io.env).flatMap(([name, value = '']) => {
-    const kind = given.has(name) ? 'machine' : classifyVariable(name, value)
+    const kind = given.includes(name) ? 'machine' : classifyVariable(name, value)
     return kind === 'machine' ? [] : { name, value, kind }
   })
 }

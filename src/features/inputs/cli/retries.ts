@@ -2,17 +2,22 @@
 
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { type Notice, notice } from '../../../base/index.ts'
-import { type Cli, type CliFeature, resolveHomeFolder } from '../../../cli/index.ts'
+import {
+  isErrorWithCode,
+  looksLikeCredential,
+  type Notice,
+  notice,
+  readOutsidePaths,
+} from '../../../base/index.ts'
+import { type Cli, type CliFeature, resolveHomeFolder, resolveTaskVariables } from '../../../cli/index.ts'
 import type { TaskView } from '../../../node/control/index.ts'
 import { FILES_CALLS } from '../../files/spec.ts'
 import { RUN_CALLS } from '../../runs/spec.ts'
-import { listTravellingPaths, planInputs } from '../core/plan.ts'
+import { listTravellingPaths, listVariableTerms, planInputs, planVariables } from '../core/plan.ts'
 import { formatPath } from '../core/render.ts'
-import { classifyVariable } from '../core/variables.ts'
 import { StoredAnswers } from './answers.ts'
 import { checkHubExpiry, refuseExpiredLogin } from './hub-expiry.ts'
-import { readLevelVariable } from './plan-task.ts'
+import { listShellVariables, listSurveyedVariables, readLevelVariable } from './plan-task.ts'
 
 export const readLogins: NonNullable<CliFeature['readLogins']> = async (io) => {
   const { findLogins, readHubLogin } = await import('./logins.ts')
@@ -29,10 +34,9 @@ export const readLogins: NonNullable<CliFeature['readLogins']> = async (io) => {
   }
 }
 
-/** A retry has the plan of the first submission. The user may have changed a path or a variable since, in order to fix the task. */
+/** A retry has the paths of the first submission. The user may have changed a path since, in order to fix the task. */
 export const listRetryNotices: NonNullable<CliFeature['listRetryNotices']> = async (cli, task) => [
   ...(await listNewPaths(cli, task).catch(() => [])),
-  ...(await listOtherVariables(cli, task)),
   ...(await listLoginNotices(cli, task).catch(() => [])),
 ]
 
@@ -63,17 +67,74 @@ async function listNewPaths(cli: Cli, { folder, argv, restartsAlways }: TaskView
   })
 }
 
-async function listOtherVariables(cli: Cli, { exported, taskId }: TaskView): Promise<Notice[]> {
-  if (exported === undefined) return []
-  // A new variable with a path might not have gone with a new submission either.
-  const isCompared = (name: string, value: string): boolean =>
-    exported.includes(name) ||
-    (classifyVariable(name, value) === 'ordinary' && !/(^|[:=\s])(~|\.{0,2})\//.test(value))
-  const values = Object.fromEntries(
-    Object.entries(cli.io.env).flatMap(([name, value = '']) =>
-      isCompared(name, value) ? [[name, value]] : [],
-    ),
+/** A retry uploads the folder as it is now, so it takes the variables of now too, by the rules of a new submission. */
+export const readRetryVariables: NonNullable<CliFeature['readRetryVariables']> = async (
+  cli,
+  task,
+  changes,
+) => {
+  const { folder, argv: oldArgv } = await cli.client.task(task)
+  if (folder === undefined || folder.isCopy || !existsSync(folder.path)) return undefined
+  const runs = cli.clientOf(RUN_CALLS)
+  const submitted = await runs.variables({ task }).catch((thrown: unknown) => {
+    // The running node is of an older version.
+    if (!isErrorWithCode(thrown, 'wire.unknown_type')) throw thrown
+  })
+  const { env, secrets, exported } = submitted ?? {}
+  if (exported === undefined) return undefined
+  const { path, inside = '' } = folder
+  const argv = changes?.argv ?? oldArgv
+  const outside = [...(folder.outside ?? []), ...readOutsidePaths(changes?.demand?.resources).paths]
+  const place = { folder: path, cwd: join(path, inside), home: resolveHomeFolder(cli.io) }
+  const variables = listShellVariables(
+    cli,
+    Object.keys({ ...env, ...secrets, ...changes?.env, ...changes?.secrets }),
   )
-  const { names } = await cli.clientOf(RUN_CALLS).listOtherVariables({ task: taskId, values })
-  return notice('task.variables_kept', { names, first: names[0] })
+  const survey = await cli.clientOf(FILES_CALLS).survey({
+    ...{ folder: path, inside, home: place.home, argv, command: argv, outside },
+    variables: listSurveyedVariables(variables),
+    terms: [...new Set(variables.flatMap(({ name }) => listVariableTerms(name)))],
+    ...{ also: [], keep: [], decided: [] },
+  })
+  const stored = new StoredAnswers(cli.dataDir)
+  // The task has had the consent for variables, if only from `--inputs`.
+  const level = (readLevelVariable(cli) ?? stored.readLevel()) === 'all' ? 'all' : 'project'
+  const accepted = Object.fromEntries(exported.map((name) => [`variable\0${name}`, 'variable'] as const))
+  const rows = planVariables(
+    {
+      ...{ ...place, level, answers: { ...stored.readProject(path), ...accepted }, survey, variables },
+      ...{ isForUntrusted: false, repository: undefined, claimed: [], logins: [] },
+    },
+    [
+      ...outside.map((name) => ({ name, way: 'upload' }) as const),
+      ...survey.paths.map(({ path: name }) => ({ name, way: 'stays' }) as const),
+    ],
+  )
+  const { exportedValues: values = {} } = await resolveTaskVariables(cli.io, {
+    exported: {
+      ...(await readLoginSettings(cli, exported)),
+      ...Object.fromEntries(
+        rows.flatMap(({ name, way, value = '' }) => (way === 'variable' ? [[name, value]] : [])),
+      ),
+    },
+  })
+  const { names } = await runs.listOtherVariables({ task, values })
+  if (names.length === 0) return undefined
+  const leftOut = rows.filter(({ name }) => exported.includes(name) && !Object.hasOwn(values, name))
+  return {
+    values,
+    notices: [
+      ...notice('task.variables_changed', { names, task }),
+      ...leftOut.flatMap(({ name, cause }) => notice('task.variables_left_out', { names: name, cause })),
+    ],
+  }
+}
+
+/** The settings of a login, such as the address of its server, are among the exported variables of a task. */
+async function readLoginSettings({ io }: Cli, names: readonly string[]): Promise<Record<string, string>> {
+  const { findLogins } = await import('./logins.ts')
+  const all = findLogins(io).flatMap((login) => Object.entries(login.read()))
+  return Object.fromEntries(
+    all.filter(([name, value]) => names.includes(name) && !looksLikeCredential(name, value)),
+  )
 }

@@ -73,7 +73,7 @@ export interface InputRow extends Candidate {
 }
 
 export function planInputs(facts: InputFacts): InputRow[] {
-  const { repository, survey, variables, logins } = facts
+  const { repository, survey, logins } = facts
   const decide = (candidate: Candidate): InputRow => decideRow(candidate, facts)
   const small = selectSmall(survey.paths)
   const paths = includeInnerPaths(survey.paths.map((one) => decide(judgePath(one, small.has(one), facts))))
@@ -90,11 +90,17 @@ export function planInputs(facts: InputFacts): InputRow[] {
       decide({ ...whole, kind: 'own_path', name: path, namedBy, isPreselected: true }),
     ),
     ...used.map(decide),
-    ...variables
-      .filter(({ name, kind }) => kind !== 'ambiguous' || findTerm(survey, name) !== undefined)
-      .map((one) => decide(judgeVariable(one, paths, facts))),
+    ...planVariables(facts, paths),
   ]
 }
+
+type PathWay = Pick<InputRow, 'name' | 'way'>
+
+/** @param paths how the paths outside the folder go, because a variable that names one goes only with it. */
+export const planVariables = (facts: InputFacts, paths: readonly PathWay[]): InputRow[] =>
+  facts.variables
+    .filter(({ name, kind }) => kind !== 'ambiguous' || findTerm(facts.survey, name) !== undefined)
+    .map((one) => decideRow(judgeVariable(one, paths, facts), facts))
 
 /** An outside path needs no answer if a folder that goes has it. */
 function includeInnerPaths(rows: readonly InputRow[]): InputRow[] {
@@ -201,7 +207,7 @@ export const isReadByLibraries = (name: string): boolean =>
 
 function judgeVariable(
   { name, value, kind }: ShellVariable,
-  paths: readonly InputRow[],
+  paths: readonly PathWay[],
   { survey, folder, cwd, home }: InputFacts,
 ): Candidate {
   const namedBy = listVariableTerms(name)

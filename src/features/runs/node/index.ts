@@ -1,4 +1,4 @@
-import { CodedError, present, type TaskId } from '../../../base/index.ts'
+import { CodedError, LOCALE_VARIABLE, present, type TaskId } from '../../../base/index.ts'
 import { CORE_CALLS } from '../../../node/control/index.ts'
 import type { FeatureParts, Host } from '../../../node/index.ts'
 import { anywhereFeature } from '../../anywhere/index.ts'
@@ -32,15 +32,22 @@ export function create(host: Host): FeatureParts<typeof RUN_CALLS> {
         return { taskId: made.task as TaskId, path: made.path }
       },
       variables: async ({ task }) => {
-        const { env, secrets } = (await runs.readRequest(task)) ?? {}
-        return { env, secrets }
+        const { env, secrets, exported } = (await runs.readRequest(task)) ?? {}
+        // The locale goes with the variables of a shell, also if that has exported no others.
+        return { env, secrets, ...(env && LOCALE_VARIABLE in env && { exported: exported?.names ?? [] }) }
       },
       listOtherVariables: async ({ task, values }) => {
         const request = await runs.readRequest(task)
         const [exported, own] = [runs.readExported(request), { ...request?.env, ...request?.secrets }]
         const differs = (name: string): boolean =>
           !Object.hasOwn(own, name) && exported[name] !== values[name]
-        return { names: request ? Object.keys(values).filter(differs).sort() : [] }
+        return {
+          names: request
+            ? Object.keys({ ...exported, ...values })
+                .filter(differs)
+                .sort()
+            : [],
+        }
       },
       compareRuns: ({ one, other }) => runs.compare(one, other),
       repeatRun: ({ task, secretValues, changes }) => runs.repeat(task, secretValues, changes),
