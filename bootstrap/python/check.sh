@@ -4,7 +4,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 tools=$(cd ../.. && pwd)/node_modules/.cache/python/bin
 launcher=../../src/features/ray/node/launcher.py
-sources=(--config pyproject.toml . "$launcher" ../examples ../testbeds/torch/pause ../testbeds/ray ../drill/gpu/programs ../../test/e2e/python ../../test/features/mcp)
+sources=(--config pyproject.toml . "$launcher" ../examples ../testbeds/torch/pause ../testbeds/ray ../testbeds/projects/preemption ../drill/gpu/programs ../../test/e2e/python ../../test/features/mcp)
 
 if [ "${1-}" = --write ]; then
   "$tools/ruff" check --quiet --fix-only "${sources[@]}"

@@ -5,13 +5,23 @@
 
 import type { ProcessInfo, SignalFacts } from '../os/index.ts'
 
-export type StoppableProcess = ProcessInfo & SignalFacts
+type StoppableProcess = ProcessInfo & SignalFacts
 
-export interface StopStep {
+interface StopStep {
   /** They get TERM. Without any, nothing is left that could save, and all processes get it. */
   readonly programs: readonly StoppableProcess[]
   /** These are suspended above the programs, so that a script neither ends nor begins its next command. */
   readonly wrappers: readonly StoppableProcess[]
+}
+
+/**
+ * A launcher starts its own interpreter again, and gives it a process group of its own, as torchrun does, or reads its errors, as
+ * accelerate does. At TERM, both signal all processes of the program. The workers of a program share its group and its errors.
+ */
+function isLaunchedBy(parent: StoppableProcess | undefined, child: StoppableProcess): boolean {
+  if (parent?.executable === undefined || parent.executable !== child.executable || child.isFork) return false
+  const isRead = child.errorStream?.startsWith('pipe:') === true && child.errorStream !== parent.errorStream
+  return child.group === child.pid || isRead
 }
 
 /**
@@ -36,14 +46,9 @@ export function planStopStep(
   // A shell runs its trap only when the child that it waits for has ended.
   const answers = (one: StoppableProcess): boolean =>
     one.handlesTerm && !one.onlyWaits && !suspended.has(one.pid)
-  // A launcher such as torchrun would signal the whole group of each copy that it has started.
-  const isRank = (one: StoppableProcess): boolean => {
-    const { executable } = byPid.get(one.parent) ?? {}
-    return one.group === one.pid && executable !== undefined && executable === one.executable
-  }
   const listTopmost = (is: (one: StoppableProcess) => boolean): StoppableProcess[] =>
     [...members].filter((one) => is(one) && !listAncestors(one).some(is))
-  const ranks = listTopmost((one) => answers(one) && isRank(one))
-  const programs = ranks.length > 0 ? ranks : listTopmost(answers)
+  const launched = listTopmost((one) => answers(one) && isLaunchedBy(byPid.get(one.parent), one))
+  const programs = launched.length > 0 ? launched : listTopmost(answers)
   return { programs, wrappers: [...new Set(programs.flatMap(listAncestors))].filter((one) => !answers(one)) }
 }

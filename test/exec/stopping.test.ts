@@ -20,6 +20,12 @@ rank = subprocess.Popen([sys.executable, "saver.py"], start_new_session=True)
 signal.signal(signal.SIGTERM, lambda *_: rank.poll() is None and os.killpg(rank.pid, signal.SIGTERM))
 while rank.poll() is None: time.sleep(0.01)`
 
+/** As accelerate does, it reads the errors of its copy, and passes TERM to all processes. */
+const READER = `import os, signal, subprocess, sys
+child = subprocess.Popen([sys.executable, "saver.py"], stderr=subprocess.PIPE)
+signal.signal(signal.SIGTERM, lambda *_: (signal.signal(signal.SIGTERM, signal.SIG_DFL), os.killpg(0, signal.SIGTERM)))
+child.stderr.read()`
+
 /** As uv and npm do, it passes TERM to its child. */
 const FORWARDER = `import signal, subprocess, sys, time
 child = subprocess.Popen(sys.argv[1:])
@@ -42,6 +48,7 @@ async function start(script: string, graceMs = 600_000) {
   for (const [name, text] of Object.entries({
     saver: SAVER,
     launcher: LAUNCHER,
+    reader: READER,
     forwarder: FORWARDER,
     sharer: SHARER,
   }))
@@ -64,6 +71,7 @@ describe.runIf(succeeds('python3', '--version'))('a program that saves at TERM',
     'exec bash -c "exec > >(tee log); python3 saver.py; echo next"',
     'exec python3 launcher.py',
     'python3 launcher.py | tee log; echo next',
+    'exec python3 reader.py',
     'exec python3 forwarder.py python3 saver.py',
     'exec python3 forwarder.py python3 launcher.py',
     'exec python3 forwarder.py sh -c "python3 saver.py | tee log; echo next"',

@@ -131,15 +131,25 @@ export interface SignalFacts {
   readonly onlyWaits: boolean
   /** `undefined` for a process of another account. */
   readonly executable: string | undefined
+  /** Such as `pipe:[4711]`. */
+  readonly errorStream: string | undefined
+  /** It has not called `exec`. */
+  readonly isFork: boolean
 }
+
+/** `PF_FORKNOEXEC`, in field 9 of `stat`. */
+const FORK_FLAG = 0x40
 
 export function readSignalFacts(pid: number): SignalFacts {
   const status = readProcessFile(pid, 'status') ?? ''
+  const stat = readProcessFile(pid, 'stat') ?? ''
   return {
     handlesTerm: catchesSignal(status, constants.signals.SIGTERM),
     onlyWaits:
       /^Threads:\t1$/m.test(status) && /^do_wait$|sigsuspend/.test(readProcessFile(pid, 'wchan') ?? ''),
     executable: tryOrUndefined(() => readlinkSync(`/proc/${pid}/exe`)),
+    errorStream: tryOrUndefined(() => readlinkSync(`/proc/${pid}/fd/2`)),
+    isFork: (Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[9 - 3]) & FORK_FLAG) !== 0,
   }
 }
 
