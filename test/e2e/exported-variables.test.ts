@@ -129,10 +129,12 @@ it('3 real nodes: `retry --failed` takes the variables of now, unless the task w
     ['git', 'lr='],
   ]) {
     const id = await user.out(
-      `LR=1 populi submit --inputs ${level} --files --on attic --keeper desk --array 1-2 -- sh -c 'echo lr=$LR; [ $POPULI_ARRAY_INDEX = 1 ]'`,
+      `LR=1 populi submit --inputs ${level} --files --on attic --keeper desk --array 1-2 -- sh -c 'echo lr=$LR; echo loss 1 >&2; [ $POPULI_ARRAY_INDEX = 1 ]'`,
     )
     await user.type(`populi wait ${id}`)
     const again = await user.out(`LR=2 populi retry --failed ${id}`)
     expect(await outputAtEnd(again, 1)).toBe(`${printed}\n`)
+    const { err } = await user.does(`populi best ${id}`)
+    expect(err.includes('with different variables')).toBe(level === 'project')
   }
 })

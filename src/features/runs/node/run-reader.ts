@@ -14,6 +14,7 @@ import { LineSplitter } from '../output-reader.ts'
 import { readTables } from '../task-metrics.ts'
 import type { FoundValues, RecordedRun } from './value-store.ts'
 
+type Variables = Readonly<Record<string, string>>
 export type PrintedValues = Pick<RecordedRun, 'printed' | 'notice' | 'lostBytes' | 'outputFrom'>
 
 export const NO_VALUES: FoundValues = { usual: [], others: [] }
@@ -41,19 +42,23 @@ export function abridgeRun(whole: TaskView): TaskView {
 }
 
 /** Each word counts with the one before it, so that their order matters. */
-function digestCommand({ work }: TaskRecord): number {
+function digestCommand({ work }: TaskRecord, exported: Variables): number {
   const { argv = [], env = {} } = commandOf(work) ?? {}
-  const variables = Object.entries(env).filter(([name]) => !name.startsWith('POPULI_'))
+  const variables = Object.entries({ ...exported, ...env }).filter(([name]) => !name.startsWith('POPULI_'))
   return [...argv.map((word, at) => ['', argv[at - 1], word]), ...variables].reduce(
     (sum, part) => sum + hash('sha256', JSON.stringify(part), 'buffer').readUInt32BE(),
     0,
   )
 }
 
-export function describeRun(record: TaskRecord): Pick<RunValues, 'task' | 'checkpoint' | 'code' | 'command'> {
+/** @param exported the values of its exported variables, which a retry takes from another shell. */
+export function describeRun(
+  record: TaskRecord,
+  exported: Variables,
+): Pick<RunValues, 'task' | 'checkpoint' | 'code' | 'command'> {
   const task = abridgeRun(buildTaskView(record))
   const { code } = record.folder ?? {}
-  const run = { task, command: digestCommand(record), ...(code && { code }) }
+  const run = { task, command: digestCommand(record, exported), ...(code && { code }) }
   if (uploadedFolderOf(record.work)?.checkpoint === undefined) return run
   // The checkpoint of a run that has ended is among its results, and is not fetched by itself.
   const hasSaved = continuesEarlierAttempts(record) || (record.outcome?.files?.files ?? 0) > 0

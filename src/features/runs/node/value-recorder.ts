@@ -4,9 +4,9 @@
  */
 
 import { join } from 'node:path'
-import { LIMITS, present, type TaskId, toCodedError } from '../../../base/index.ts'
+import { CodedError, LIMITS, present, type TaskId, toCodedError } from '../../../base/index.ts'
 import type { LogEvent } from '../../../node/control/index.ts'
-import type { Host } from '../../../node/index.ts'
+import { type Host, openExported } from '../../../node/index.ts'
 import { SerialQueue } from '../../../os/index.ts'
 import {
   arrayMemberPosition,
@@ -241,12 +241,23 @@ export class ValueRecorder {
         return lacksTable && !known.lacksTable ? { ...known, lacksTable } : known
       const written = await readWrittenValues(tables, wanted, this.earlier.get(submission))
       const printed = known ?? (await this.readOutput(submission, wanted))
-      return { ...printed, ...describeRun(record), written, tables: stamp, ...(lacksTable && { lacksTable }) }
+      return {
+        ...printed,
+        ...this.describe(record),
+        written,
+        tables: stamp,
+        ...(lacksTable && { lacksTable }),
+      }
     } catch (thrown) {
       const notice = toCodedError(thrown).message
       const empty = { printed: NO_VALUES, written: NO_VALUES, tables: '' }
-      return known ?? { ...describeRun(submission.task.record), ...empty, notice }
+      return known ?? { ...this.describe(submission.task.record), ...empty, notice }
     }
+  }
+
+  private describe(record: TaskRecord): ReturnType<typeof describeRun> {
+    const exported = openExported(this.host.hooks.one('secrets')?.cipher, commandOf(record.work))
+    return describeRun(record, exported instanceof CodedError ? {} : exported)
   }
 
   private async readOutput({ task, output }: Submission, wanted?: string): Promise<PrintedValues> {
