@@ -346,7 +346,7 @@ describe.runIf(canRunLaptopAndDesk())('a worker that has none of the packages', 
       expect(await user.out(`${run}; uv remove -q tiny; ${run}`)).toBe('jax tiny .\njax .')
       const extra = `uv add -q --no-sync --optional more tiny==1; $RUN -- uv run -q --extra more ${HAS}`
       expect(await user.out(`${extra}; ${run}`)).toBe('jax tiny .\njax .')
-      const array = `populi submit --on desk --keeper here --files --grid x=1 -- uv run -q ${HAS}`
+      const array = `populi submit --on desk --keeper here --files --grid x=1 -- uv run -q ${HAS} {x}`
       const logs = `id=$(${array}); populi wait -q $id; populi logs --members $id 2>/dev/null`
       expect(await user.out(`$RUN -- uv run -q --extra more true; ${logs}`)).toMatch(/jax \.$/)
     })

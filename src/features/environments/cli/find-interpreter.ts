@@ -8,7 +8,7 @@ import { isOfSystem, isSeed, normalizeName } from '../core/installed.ts'
 import { askTool, type Shell } from './ask-tools.ts'
 import { readSmallText } from './command-words.ts'
 
-export interface Interpreter {
+interface Interpreter {
   /** The path by which the command finds it, which may be a shim of pyenv. */
   readonly program: string
   readonly prefix: string
