@@ -222,6 +222,15 @@ test('a Python that has only pip is not recorded, and a package of the user hide
   })
 })
 
+test("an interpreter's pip is that of the index, also if it names the folder of its build", async () => {
+  const origin = '{"dir_info": {}, "url": "file:///home/conda/feedstock_root/work"}'
+  write({ [`python/${SITE}/pip-24.0.dist-info/direct_url.json`]: origin })
+  const sites = { python: '3.12', folders: [join(root, 'python', SITE)] }
+  const environment = { prefix: join(root, 'python/bin/python3'), isInterpreter: true, sites }
+  const { packages = '' } = await new EnvironmentRecorder(Date.now).record(environment, undefined)
+  expect(unpack(installedSchema, packages).packages).toEqual([{ name: 'pip', version: '24.0' }])
+})
+
 test('a retry in a shell without an active environment keeps the old one', async () => {
   const old = { ...buildRequest('python3 a.py'), environment: await find('python3', activated()) }
   const changes = {

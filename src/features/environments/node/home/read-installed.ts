@@ -106,10 +106,12 @@ export async function readInstalled(location: Location): Promise<HomeEnvironment
       const [name, info] = [normalizeName(text ?? ''), join(site, entry)]
       if (text === undefined || conda?.infos.has(info) || packages.has(name) || local.has(name)) continue
       if (entry.endsWith('.egg') && !(await isActiveEgg(info))) continue
-      const one = await readPackage({ name, version }, info, archives)
+      // The pip that came with an interpreter may name the folder in which that was built.
+      const isBundled = isInterpreter && isSeed(name) && version !== ''
+      const one = isBundled ? { name, version } : await readPackage({ name, version }, info, archives)
       if ('source' in one) local.set(name, one)
       else {
-        const isCertain = (isInterpreter && isSeed(name)) || isOriginCertain(one, info)
+        const isCertain = isBundled || isOriginCertain(one, info)
         packages.set(name, isCertain ? one : { ...one, digest: await readDigest(info) })
         infos.set(name, info)
       }
