@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { defineConfig } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
@@ -130,6 +131,8 @@ export default defineConfig({
       NODE_COMPILE_CACHE: join(import.meta.dirname, 'node_modules/.cache/populi'),
       // Python does the same, even where the environment switches that off, as many images do.
       PYTHONDONTWRITEBYTECODE: '',
+      // With pyenv, tasks get the project's Python in any folder. Workers would install the packages of a developer's own.
+      PYENV_VERSION: readFileSync(join(import.meta.dirname, '.python-version'), 'utf8').trim(),
       // The nodes of tests take no sleep locks on the machine of a developer.
       POPULI_KEEP_AWAKE: 'false',
       // Nor do they find the GPU in the processor of a developer's laptop.
