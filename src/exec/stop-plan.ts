@@ -43,9 +43,11 @@ export function planStopStep(
     for (let at = byPid.get(parent); at && !ancestors.has(at); at = byPid.get(at.parent)) ancestors.add(at)
     return [...ancestors]
   }
-  // A shell runs its trap only when the child that it waits for has ended.
-  const answers = (one: StoppableProcess): boolean =>
-    one.handlesTerm && !one.onlyWaits && !suspended.has(one.pid)
+  // A shell runs its trap only when the child that it waits for has ended. A program that waits for its own forks has to end them.
+  const isWorker = ({ isFork, handlesTerm, onlyWaits }: StoppableProcess): boolean =>
+    isFork && handlesTerm && !onlyWaits
+  const answers = ({ pid, handlesTerm, onlyWaits }: StoppableProcess): boolean =>
+    handlesTerm && !suspended.has(pid) && (!onlyWaits || children.get(pid)?.some(isWorker) === true)
   const listTopmost = (is: (one: StoppableProcess) => boolean): StoppableProcess[] =>
     [...members].filter((one) => is(one) && !listAncestors(one).some(is))
   const launched = listTopmost((one) => answers(one) && isLaunchedBy(byPid.get(one.parent), one))

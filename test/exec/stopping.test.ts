@@ -32,6 +32,16 @@ child = subprocess.Popen(sys.argv[1:])
 signal.signal(signal.SIGTERM, lambda *_: child.terminate())
 while child.poll() is None: time.sleep(0.01)`
 
+/** Its worker inherits the handler, and ends only when it is told to. */
+const FORKER = `import os, signal, time
+parent = os.getpid()
+signal.signal(signal.SIGTERM, lambda *_: os.getpid() == parent and os.kill(worker, signal.SIGKILL))
+worker = os.fork()
+while worker == 0: time.sleep(1)
+print("ready", flush=True)
+os.wait()
+print("saved 1")`
+
 const SHARER = `import signal, time
 from multiprocessing.shared_memory import SharedMemory
 signal.signal(signal.SIGTERM, lambda *_: None)
@@ -50,6 +60,7 @@ async function start(script: string, graceMs = 600_000) {
     launcher: LAUNCHER,
     reader: READER,
     forwarder: FORWARDER,
+    forker: FORKER,
     sharer: SHARER,
   }))
     writeFileSync(join(folder, `${name}.py`), text)
@@ -93,6 +104,14 @@ describe.runIf(succeeds('python3', '--version'))('a program that saves at TERM',
     execution.end('test')
     await execution.ended
     expect(execution.text()).toBe(`ready\nsaved 1\n${last}`)
+  })
+
+  test('gets it before the forks that it waits for', async () => {
+    const execution = await start('exec python3 forker.py')
+    await untilWaiting((await execution.started).pid)
+    execution.end('test')
+    expect(await execution.ended).toMatchObject({ exitCode: 0 })
+    expect(execution.text()).toBe('ready\nsaved 1\n')
   })
 
   test('is killed alone after its grace time, so that its shared memory is removed', async () => {
