@@ -304,15 +304,18 @@ export class GuardedExecution {
     // After INT has ended the command, TERM is only for what it has left.
     const isForCommand = this.termUnixMs === undefined || found.some(({ pid }) => pid === this.leader.pid)
     const suspended = new Set<number>()
+    const describe = (one: ProcessInfo) => ({
+      ...one,
+      ...readSignalFacts(one.pid),
+      ...(suspended.has(one.pid) && { onlyWaits: true }),
+    })
     for (let step = 0; !this.killing; step++) {
-      const processes =
-        signal === 'SIGTERM' ? found.map((one) => ({ ...one, ...readSignalFacts(one.pid) })) : []
-      const { programs, wrappers } = planStopStep(processes, groups, suspended)
+      const { programs, wrappers } = planStopStep(signal === 'SIGTERM' ? found.map(describe) : [], groups)
       if (isForCommand) this.noteOpenFiles(found)
       for (const { pid } of wrappers) suspended.add(pid)
       for (const { pid } of wrappers) sendSignal(pid, 'SIGSTOP')
-      const living = found.filter(({ pid, group }) => suspended.has(pid) && !groups.includes(group))
-      const rest = [...groups.map((group) => -group), ...living.map(({ pid }) => pid)]
+      const outside = found.filter(({ pid, group }) => suspended.has(pid) && !groups.includes(group))
+      const rest = [...groups.map((group) => -group), ...outside.map(({ pid }) => pid)]
       const targets = programs.length > 0 ? programs.map(({ pid }) => pid) : rest
       for (const target of targets) sendSignal(target, signal)
       // A stopped process cannot handle the signal until it resumes.
@@ -320,9 +323,16 @@ export class GuardedExecution {
       if (isForCommand && step === 0) this.onSignalSent()
       this.programs = programs
       if (programs.length === 0) return
-      while (!this.killing && programs.some(isAlive)) await pause(SAVING_POLL_MS)
-      found = (await this.search.scan()).found
+      found = await this.outlastPrograms(({ pid, group }) => groups.includes(group) && !suspended.has(pid))
     }
+  }
+
+  /** Waits for the programs, and then a moment for processes that end with them, such as a `tee`. @returns the processes that are left. */
+  private async outlastPrograms(mayFollow: (one: ProcessInfo) => boolean): Promise<ProcessScan['found']> {
+    while (!this.killing && this.programs.some(isAlive)) await pause(SAVING_POLL_MS)
+    const by = this.clock.now() + (this.hasKilledPrograms ? 0 : LIMITS.execLeftMsMax)
+    const poll = await this.pollUntil((found) => !found.some(mayFollow) || this.clock.now() >= by)
+    return poll?.found ?? []
   }
 
   /** Kills only the programs at first, as `kill -9 PID` does. Their other processes get a moment to clean up, such as shared memory. */

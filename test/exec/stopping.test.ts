@@ -42,6 +42,12 @@ print("ready", flush=True)
 os.wait()
 print("saved 1")`
 
+/** It has no handler for TERM. */
+const POLLER = `import os, time
+print("ready", flush=True)
+while not os.path.exists("STOP"): time.sleep(0.01)
+print("saved 1")`
+
 const SHARER = `import signal, time
 from multiprocessing.shared_memory import SharedMemory
 signal.signal(signal.SIGTERM, lambda *_: None)
@@ -61,6 +67,7 @@ async function start(script: string, graceMs = 600_000) {
     reader: READER,
     forwarder: FORWARDER,
     forker: FORKER,
+    poller: POLLER,
     sharer: SHARER,
   }))
     writeFileSync(join(folder, `${name}.py`), text)
@@ -97,6 +104,10 @@ describe.runIf(succeeds('python3', '--version'))('a program that saves at TERM',
   test.each([
     [`bash -c "trap 'echo cleaned; exit' TERM; python3 saver.py; echo next"`, 'cleaned\n'],
     [`bash -c "trap 'echo cleaned' EXIT; python3 saver.py; echo next"`, 'cleaned\n'],
+    [
+      `bash -c "exec > >(tee log); trap 'sleep 0.1; echo cleaned' EXIT; python3 saver.py; echo next"`,
+      'cleaned\n',
+    ],
     ['timeout 1000 python3 saver.py', ''],
   ])('has saved before a waiting wrapper handles the signal: %s', async (script, last) => {
     const execution = await start(`exec ${script}`)
@@ -105,6 +116,23 @@ describe.runIf(succeeds('python3', '--version'))('a program that saves at TERM',
     await execution.ended
     expect(execution.text()).toBe(`ready\nsaved 1\n${last}`)
   })
+
+  test.each([
+    ['bash', '', 'poller', 'touch STOP'],
+    ['sh', '', 'poller', 'touch STOP'],
+    ['sh', 'set -e;', 'saver', 'kill $!'],
+    ['bash', 'exec > >(tee log);', 'saver', 'kill $!'],
+  ])(
+    'is left to the trap of a script that has it in the background: %s %s %s, %s',
+    async (shell, first, name, tell) => {
+      const execution = await start(
+        `exec ${shell} -c '${first} trap "${tell.replace('$', '\\$')}; wait \\$!; echo copied; exit" TERM; python3 ${name}.py & wait $!'`,
+      )
+      execution.end('test')
+      await execution.ended
+      expect(execution.text()).toBe('ready\nsaved 1\ncopied\n')
+    },
+  )
 
   test('gets it before the forks that it waits for', async () => {
     const execution = await start('exec python3 forker.py')

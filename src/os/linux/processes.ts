@@ -121,7 +121,7 @@ export function readProcessStatus(
   if (status === undefined) return undefined
   return {
     name: /^Name:\t(.*)$/m.exec(status)?.[1] ?? '',
-    handlesInterrupt: catchesSignal(status, constants.signals.SIGINT),
+    handlesInterrupt: hasSignal(status, 'SigCgt', constants.signals.SIGINT),
   }
 }
 
@@ -131,8 +131,9 @@ export interface SignalFacts {
   readonly onlyWaits: boolean
   /** `undefined` for a process of another account. */
   readonly executable: string | undefined
-  /** Such as `pipe:[4711]`. */
-  readonly errorStream: string | undefined
+  readonly ignoresQuit: boolean
+  /** Those of its standard streams that are pipes, such as `pipe:[4711]`. */
+  readonly pipes: Readonly<Record<'stdin' | 'stdout' | 'stderr', string | undefined>>
   /** It has not called `exec`. */
   readonly isFork: boolean
 }
@@ -143,19 +144,24 @@ const FORK_FLAG = 0x40
 export function readSignalFacts(pid: number): SignalFacts {
   const status = readProcessFile(pid, 'status') ?? ''
   const stat = readProcessFile(pid, 'stat') ?? ''
+  const readPipe = (descriptor: number): string | undefined =>
+    tryOrUndefined(() => /^pipe:.*/.exec(readlinkSync(`/proc/${pid}/fd/${descriptor}`))?.[0])
   return {
-    handlesTerm: catchesSignal(status, constants.signals.SIGTERM),
+    handlesTerm: hasSignal(status, 'SigCgt', constants.signals.SIGTERM),
     onlyWaits:
       /^Threads:\t1$/m.test(status) && /^do_wait$|sigsuspend/.test(readProcessFile(pid, 'wchan') ?? ''),
     executable: tryOrUndefined(() => readlinkSync(`/proc/${pid}/exe`)),
-    errorStream: tryOrUndefined(() => readlinkSync(`/proc/${pid}/fd/2`)),
+    ignoresQuit: hasSignal(status, 'SigIgn', constants.signals.SIGQUIT),
+    pipes: { stdin: readPipe(0), stdout: readPipe(1), stderr: readPipe(2) },
     isFork: (Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[9 - 3]) & FORK_FLAG) !== 0,
   }
 }
 
 /** The mask is hexadecimal, and its lowest bit stands for signal 1. */
-const catchesSignal = (status: string, signal: number): boolean =>
-  ((BigInt(`0x${/^SigCgt:\t(\w+)$/m.exec(status)?.[1] ?? 0}`) >> BigInt(signal - 1)) & 1n) === 1n
+const hasSignal = (status: string, mask: 'SigCgt' | 'SigIgn', signal: number): boolean =>
+  ((BigInt(`0x${new RegExp(`^${mask}:\\t(\\w+)$`, 'm').exec(status)?.[1] ?? 0}`) >> BigInt(signal - 1)) &
+    1n) ===
+  1n
 
 /** Where systemd mounts the control groups. */
 export const CGROUPS_FOLDER = '/sys/fs/cgroup'
