@@ -73,7 +73,7 @@ export async function restoreRecentCheckpoints(
       paths: unproven,
     }),
     ...notice('files.checkpoints_unused', {
-      cause: 'were not complete at the interruption, so the command gets only the earlier ones',
+      cause: 'were not complete at the interruption, so the command gets an earlier save in their place',
       paths: pathsOf(files).filter((path) => unused.has(path)),
     }),
   ].map(({ text }) => text)
