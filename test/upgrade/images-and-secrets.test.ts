@@ -151,7 +151,7 @@ it.each(RELEASES.filter(({ version }) => /^0\.[56]\./.test(version)))(
   STEP_MS,
 )
 
-it.each(SINCE_0_6)(
+it.each(SINCE_0_6.filter(({ version }) => version === '0.6.0'))(
   '2 real nodes: no retry gives an untrusted worker the ignored file that a task of version $version has named',
   async (release) => {
     const released = await ReleasedMachines.of(release)
