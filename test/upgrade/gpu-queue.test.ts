@@ -50,10 +50,15 @@ describe.skipIf(compiler === undefined).each(TESTED)('3 real nodes, two of versi
       expect(await desk.cli(words)).toBe('GPU-1\n')
     })
 
-    it.each([
-      ['task', 'desk'],
-      ['worker', 'attic'],
-    ])('an older %s is not preempted', async (_, worker) => {
+    const knowsPreemption = !/^0\.[56]\./.test(release.version)
+    it.each(
+      knowsPreemption
+        ? []
+        : [
+            ['task', 'desk'],
+            ['worker', 'attic'],
+          ],
+    )('an older %s is not preempted', async (_, worker) => {
       const owner = worker === 'desk' ? laptop : desk
       const options = ['--keeper', 'here', '--on', worker, '--gpus', '1']
       const folder = mkdtempSync(join(released.folder, 'project-'))
