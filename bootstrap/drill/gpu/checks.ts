@@ -154,9 +154,10 @@ async function shareWithMps(rig: Rig): Promise<string> {
 
 /** The verdict on a task that has opened the card takes five minutes. It needs a load of 0 in all polls but two, so three with load settle it. */
 async function judgeUse(rig: Rig): Promise<string> {
-  const unused = await rig.submit(buildCase('tiny_model', 'cpu'), ['--share-gpu'])
   const tiny = await rig.submit(buildCase('tiny_model', 'gpu'), ['--share-gpu'])
   await rig.untilPrinted(tiny, 'training')
+  // It begins later, because load on a card without a listed program would count as its own.
+  const unused = await rig.submit(buildCase('tiny_model', 'cpu'), ['--share-gpu'])
   await rig.capture('tiny')
   const loads: number[] = []
   await rig.until('the unused GPU is reported', async () => {
