@@ -144,8 +144,8 @@ export {
   neverRestarts,
   QUEUE_MODES,
   type Resources,
-  readGpuFilters,
   resourcesSchema,
+  SERVER_KEY_PATTERN,
   taskRequirementsSchema,
   usesImageDefaults,
   WORK_TYPES,
@@ -156,7 +156,7 @@ export {
 export { ROLES, type Role } from './roles.ts'
 export { buildStoredSource, readStoredName } from './secret-sources.ts'
 export { exportedVariablesSchema, isNodeSecretVariable } from './secret-variables.ts'
-export { isEndless, isServer, keepsCopy, SERVER_KEY_PATTERN, serverKeyOf } from './server.ts'
+export { isEndless, isServer, keepsCopy, serverKeyOf } from './server.ts'
 export { raceStaggered } from './side-by-side.ts'
 export { formatMemory, formatSize, SIZE_UNITS } from './size-text.ts'
 export {

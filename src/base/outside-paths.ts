@@ -18,7 +18,7 @@ export interface OutsidePaths {
 }
 
 export function readOutsidePaths(resources: Resources | undefined): OutsidePaths {
-  const texts = [resources?.extra?.['outside'] ?? []].flat().map(String)
+  const texts = resources?.outside ?? []
   const list = (kind: string): string[] =>
     texts.flatMap((text) => (text.startsWith(`${kind}:`) ? text.slice(kind.length + 1) : []))
   return { home: list('home')[0], paths: [...list('path'), ...list('mounted')], mounted: list('mounted') }
@@ -26,7 +26,7 @@ export function readOutsidePaths(resources: Resources | undefined): OutsidePaths
 
 /** Whether the worker has to mount the folder for `--same-path`, or a path outside it. In an image, the engine does that. */
 export const needsMount = (resources: Resources | undefined): boolean =>
-  (resources?.extra?.['same_path'] === true || readOutsidePaths(resources).mounted.length > 0) &&
+  (resources?.same_path === true || readOutsidePaths(resources).mounted.length > 0) &&
   resources?.image === undefined
 
 export function withOutsidePaths(resources: Resources | undefined, added: OutsidePaths): Resources {
@@ -39,7 +39,7 @@ export function withOutsidePaths(resources: Resources | undefined, added: Outsid
       (path) => `${mounted.has(path) ? 'mounted' : 'path'}:${path}`,
     ),
   ]
-  return { ...resources, extra: { ...resources?.extra, outside } }
+  return { ...resources, outside }
 }
 
 export const isOutsideEntry = (path: string): boolean =>

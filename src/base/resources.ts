@@ -18,6 +18,10 @@ export type GpuKind = (typeof GPU_KINDS)[number]
 /** The GPU vendors that a task can request. With `any`, either will do, but all GPUs of the task come from the same vendor. */
 export const GPU_KIND_CHOICES = [...GPU_KINDS, 'any'] as const
 
+export const SERVER_KEY_PATTERN = /^[0-9a-f]{32}$/
+
+const texts = z.array(z.string()).readonly()
+
 const declaredResourcesSchema = z.object({
   /** The number of GPUs reserved for the task. A task that reserves none sees no GPU. */
   gpus: z.number().int().min(0).max(LIMITS.gpuDevicesMax).optional(),
@@ -51,13 +55,31 @@ const declaredResourcesSchema = z.object({
   max_memory_mib: z.int().min(LIMITS.commandMemoryMibMin).max(LIMITS.commandMemoryMibMax).optional(),
   /** The CPU limit, in cores, for all of the command's processes together. */
   max_cores: z.number().min(LIMITS.commandCoresMin).max(LIMITS.commandCoresMax).optional(),
-  /** Values of task options added by features, keyed by name. The worker must advertise `featureNameForOption(name)` for each. */
-  extra: z
-    .record(
-      z.string().max(LIMITS.idBytesMax),
-      z.union([z.string(), z.number(), z.boolean(), z.array(z.string())]),
-    )
-    .optional(),
+  /** Parts of the names of the GPUs that will do, separated by commas. */
+  gpu_model: z.string().optional(),
+  min_compute: z.string().optional(),
+  /** The container has the entry point, user and stop signal of its image. */
+  image_defaults: z.boolean().optional(),
+  /** The worker pulls the image even if it has it. */
+  pull: z.boolean().optional(),
+  /** Named paths in the container, each as `NAME:TARGET[:ro]`. */
+  mounts: texts.optional(),
+  /** Milliseconds between SIGTERM and SIGKILL. */
+  grace: z.int().min(0).max(LIMITS.taskGraceMsMax).optional(),
+  /** Milliseconds for which the command may do nothing. */
+  idle_timeout: z.int().min(LIMITS.idleTimeoutMsMin).optional(),
+  restart: z.enum(['always', 'never']).optional(),
+  /** The key under which the worker keeps the data of a server from one task to the next. */
+  server: z.string().regex(SERVER_KEY_PATTERN).optional(),
+  keep_beside: z.boolean().optional(),
+  same_path: z.boolean().optional(),
+  no_same_path: z.boolean().optional(),
+  /** Paths in the folder that are downloaded while the command runs. */
+  live: texts.optional(),
+  /** The values of `--dataset`, which only its feature reads further. */
+  datasets: texts.optional(),
+  /** The paths outside the folder that are uploaded with it, as `readOutsidePaths` reads them. */
+  outside: texts.optional(),
 })
 export type Resources = Readonly<z.output<typeof declaredResourcesSchema>>
 
@@ -69,21 +91,14 @@ export const imageBuildSchema = z.object({
 })
 
 /** Whether a task has `--restart never`. */
-export const neverRestarts = (resources: Resources | undefined): boolean =>
-  resources?.extra?.['restart'] === 'never'
+export const neverRestarts = (resources: Resources | undefined): boolean => resources?.restart === 'never'
 
 /** Whether a task runs with the entry point, user and stop signal of its image. */
 export const usesImageDefaults = (resources: Resources | undefined): boolean =>
-  resources?.extra?.['image_defaults'] === true
+  resources?.image_defaults === true
 
 /** Stands for the program of a task that has an image but no command, because records and task lists need one. */
 export const imageCommandPlaceholder = (image: string): string => `image:${image}`
-
-/** The values of `--gpu-model` and `--min-compute`. */
-export const readGpuFilters = ({ extra }: Resources): Record<'model' | 'minCompute', string | undefined> => ({
-  model: extra?.['gpu_model']?.toString(),
-  minCompute: extra?.['min_compute']?.toString(),
-})
 
 /** Parses a task's resources. `gpus` defaults to 1 if any other GPU option is set. */
 export const resourcesSchema = declaredResourcesSchema.transform((needed): Resources => {
@@ -95,15 +110,16 @@ export const resourcesSchema = declaredResourcesSchema.transform((needed): Resou
     min_cuda,
     same_nvlink,
     share_gpu,
-    ...Object.values(readGpuFilters(needed)),
+    needed.gpu_model,
+    needed.min_compute,
   ]
   const asksForOne = gpus === undefined && aboutGpus.some((value) => value !== undefined && value !== false)
   return asksForOne ? { ...needed, gpus: 1 } : needed
 })
 
 /** Whether the task asks for something that only NVIDIA's GPUs have. */
-export const needsNvidia = ({ min_driver, min_cuda, same_nvlink, extra }: Resources): boolean =>
-  (min_driver ?? min_cuda ?? extra?.['min_compute']) !== undefined || same_nvlink === true
+export const needsNvidia = ({ min_driver, min_cuda, same_nvlink, min_compute }: Resources): boolean =>
+  (min_driver ?? min_cuda ?? min_compute) !== undefined || same_nvlink === true
 
 export function acceptsGpuKind(resources: Resources, kind: GpuKind): boolean {
   const { gpu_kind: wanted = 'nvidia' } = resources
@@ -149,9 +165,8 @@ export type Demand = Readonly<z.output<typeof taskRequirementsSchema>>
 export const workTypeOf = ({ workType, resources = {} }: Demand): WorkType =>
   workType ?? ((resources.gpus ?? 0) > 0 ? 'inference' : 'agent')
 
-/** The values of `--dataset`, which only its feature reads further. */
 export const listDatasetOptions = (resources: Resources | undefined): readonly string[] =>
-  [resources?.extra?.['datasets'] ?? []].flat().map(String)
+  resources?.datasets ?? []
 
 /** The state in which a task had a data set. Equal states have the same names, sizes, modification times and change times. */
 export const datasetStatesSchema = z

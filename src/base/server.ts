@@ -7,8 +7,7 @@
 import type { Resources } from './resources.ts'
 import { TASK_KINDS, type TaskTraits } from './task-kinds.ts'
 
-export const isServer = (resources: Resources | undefined): boolean =>
-  resources?.extra?.['restart'] === 'always'
+export const isServer = (resources: Resources | undefined): boolean => resources?.restart === 'always'
 
 /** The traits that all kinds but servers share, for code that has only the resources of a task. */
 const traitsOf = (resources: Resources | undefined): Pick<TaskTraits, 'isEndless' | 'keepsCopy'> =>
@@ -17,9 +16,6 @@ const traitsOf = (resources: Resources | undefined): Pick<TaskTraits, 'isEndless
 export const isEndless = (resources: Resources | undefined): boolean => traitsOf(resources).isEndless
 export const keepsCopy = (resources: Resources | undefined): boolean => traitsOf(resources).keepsCopy
 
-export const SERVER_KEY_PATTERN = /^[0-9a-f]{32}$/
-
 export function serverKeyOf(resources: Resources | undefined): string | undefined {
-  const key = resources?.extra?.['server']
-  return isServer(resources) && typeof key === 'string' && SERVER_KEY_PATTERN.test(key) ? key : undefined
+  return isServer(resources) ? resources?.server : undefined
 }

@@ -3,14 +3,7 @@
  * act on it (which GPU, how much memory, who holds it).
  */
 
-import {
-  formatFirstFew,
-  formatSize,
-  REASONS,
-  type Reason,
-  readGpuFilters,
-  readOutsidePaths,
-} from '../base/index.ts'
+import { formatFirstFew, formatSize, REASONS, type Reason, readOutsidePaths } from '../base/index.ts'
 import { describeCapacityShortages } from './capacity.ts'
 import {
   chooseGpusForTask,
@@ -68,7 +61,7 @@ function taskConditions(task: PlacementTask, candidate: Candidate): Partial<Reco
     ([kind, { length }]) => `${length} of \`--gpu-kind ${kind}\``,
   )
   const wanted = resources.gpu_kind === 'any' ? 'one kind' : `kind ${resources.gpu_kind ?? 'nvidia'}`
-  const { model, minCompute } = readGpuFilters(resources)
+  const { gpu_model: model, min_compute: minCompute } = resources
   const filters = [
     model && `\`--gpu-model ${model}\``,
     minCompute && `\`--min-compute ${minCompute}\``,
@@ -87,7 +80,7 @@ function taskConditions(task: PlacementTask, candidate: Candidate): Partial<Reco
     function_not_registered: `a program on ${node} must register the function \`${task.function}\``,
     room_missing: `the task brings ${formatSize(task.filesBytes)} of files, but ${node} has room for ${formatSize(candidate.filesFreeBytes ?? 0)}`,
     mount_missing:
-      resources.extra?.['same_path'] === true
+      resources.same_path === true
         ? `the task has \`--same-path\`, but ${node} cannot mount its folder: ${candidate.noMount}`
         : `a file of the project names ${formatFirstFew(readOutsidePaths(resources).mounted)}, but ${node} cannot mount it there: ${candidate.noMount}. If the command does not need it, deselect it with \`--inputs ask\``,
     secrets_need_trust: `${node} has the role worker, and gets ${formatFirstFew(task.privateInputs ?? [])} only ${task.trustedOnly ? '' : `with \`--on ${node}\`, or `}after \`populi guests trust ${node}\``,

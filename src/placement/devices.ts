@@ -11,7 +11,6 @@ import {
   hasBuildFor,
   type Reason,
   type Resources,
-  readGpuFilters,
 } from '../base/index.ts'
 import { guessGpuSpeed } from './gpu-speed.ts'
 import { isTransientReason } from './passing.ts'
@@ -81,7 +80,7 @@ function hasFreeMemory(device: PlacementGpu, resources: Resources): boolean {
 const splitWords = (text: string): readonly string[] => text.toLowerCase().match(/[a-z]+|\d+/g) ?? [text]
 
 function isWantedModel({ name, computeCapability }: PlacementGpu, resources: Resources): boolean {
-  const { model, minCompute } = readGpuFilters(resources)
+  const { gpu_model: model, min_compute: minCompute } = resources
   const isInName = (word: string): boolean =>
     ` ${splitWords(name).join(' ')} `.includes(` ${splitWords(word).join(' ')} `)
   const isNamed = model?.split(',').some((one) => one.trim().split(/\s+/).every(isInName))

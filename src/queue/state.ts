@@ -6,7 +6,7 @@ import type { Candidate, PlacementPolicy, PlacementTurn } from '../placement/ind
 import type { SubmitterEvent, TaskRecord, TaskTime } from '../task/index.ts'
 import type { CapacityClaim, ClaimAnswer, PreparationStatus } from './messages.ts'
 
-/** For a task with `resources.extra`: the reason, if any, why `machine` cannot run it. Must be pure. */
+/** The reason, if any, why `machine` cannot run a task with these resources. Must be pure. */
 export type PlacementFilter = (resources: Resources, machine: NodeRecord) => string | undefined
 
 /** The queue's state and all its inputs at one moment. The functions only look things up. */

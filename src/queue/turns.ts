@@ -1,13 +1,6 @@
 /** Gives placement the tasks with all that the queue knows of them, and records what it has placed. */
 
-import {
-  featureNameForOption,
-  LIMITS,
-  listDatasetOptions,
-  type PeerId,
-  REASONS,
-  type TaskId,
-} from '../base/index.ts'
+import { LIMITS, type PeerId, REASONS, type TaskId } from '../base/index.ts'
 import {
   type Candidate,
   countEligibleCores,
@@ -103,36 +96,14 @@ export function buildQueuedTask(view: QueueView, about: PlacementFields): Placem
   })
 }
 
-/** Rejects the machines that lack an option of the task, or that a feature's filter excludes. */
+/** Rejects the machines that a feature's filter excludes. */
 export function applyFilters(view: QueueView, task: PlacementTask): PlacementTask {
-  const { resources } = task
-  const { extra } = resources
-  if (extra === undefined) return task
   const rejected = view.members.flatMap(({ peer }) => {
     const record = view.findNodeRecord(peer)
-    if (record === undefined) return []
-    const unknown = Object.keys(extra).find((name) => !record.features?.includes(featureNameForOption(name)))
-    const why =
-      unknown === undefined
-        ? view.filters.flatMap((filter) => filter(resources, record) ?? []).join('; ')
-        : `its version does not know the option ${unknown.replaceAll('_', '-')}, so it needs an update`
-    return why === '' ? [] : [[peer, why] as const]
+    const why = record && view.filters.flatMap((filter) => filter(task.resources, record) ?? []).join('; ')
+    return why ? [[peer, why] as const] : []
   })
-  return rejectOlderDatasetWorkers(view, { ...task, rejected: new Map(rejected) })
-}
-
-/** A worker of version 0.6 shows a data set as a link, and cannot hold its state. So it serves only while no newer one fits (ADR 0129). */
-function rejectOlderDatasetWorkers(view: QueueView, task: PlacementTask): PlacementTask {
-  if (listDatasetOptions(task.resources).length === 0 || task.group !== undefined) return task
-  const older = view.members.filter(({ peer }) => view.lacksFeature(peer, 'dataset_states'))
-  // Without GPUs this machine always fits, but its user wants the task to run elsewhere.
-  const newer = view.members.filter((one) => !older.includes(one) && (!one.self || task.resources.gpus))
-  if (older.length === 0 || countEligibleCores(task, newer, view.policy) === 0) return task
-  const why = 'it needs an update to show a data set as a real folder, and a newer worker fits'
-  return {
-    ...task,
-    rejected: new Map([...older.map(({ peer }) => [peer, why] as const), ...(task.rejected ?? [])]),
-  }
+  return rejected.length === 0 ? task : { ...task, rejected: new Map(rejected) }
 }
 
 /** Counts the cores, busy or not, of all machines that are eligible to run the task. */

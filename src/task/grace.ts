@@ -10,9 +10,7 @@ export function readGraceMs(
   resources: Resources | undefined,
   nodeGraceMs = 0,
 ): number | undefined {
-  const asked = resources?.extra?.['grace']
-  // The schema of `extra` accepts any number.
-  if (typeof asked === 'number') return Math.min(Math.max(0, Math.round(asked)), LIMITS.taskGraceMsMax)
+  if (resources?.grace !== undefined) return resources.grace
   const hasCheckpoints = work !== undefined && uploadedFolderOf(work)?.checkpoint !== undefined
   return hasCheckpoints ? Math.max(LIMITS.checkpointGraceMs, nodeGraceMs) : undefined
 }

@@ -384,10 +384,9 @@ export function minJournalledOutputEnd(record: TaskRecord): number {
 
 /** Whether the task asks for resources. If so, its submitter is an ordinary placement candidate, not an automatic fallback. */
 export function asksForResources({ demand }: Pick<TaskRecord, 'demand'>): boolean {
-  const { extra, ...declared } = demand.resources ?? {}
   // Any machine can serve these options, so they must not change where a task goes.
   const neutral = ['grace', 'idle_timeout', ...(neverRestarts(demand.resources) ? ['restart'] : [])]
-  return Object.keys({ ...declared, ...extra }).some((name) => !neutral.includes(name))
+  return Object.keys(demand.resources ?? {}).some((name) => !neutral.includes(name))
 }
 
 /** `--restart always` takes effect with the first start, so that a mistyped command fails at once. */

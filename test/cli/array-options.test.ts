@@ -171,7 +171,7 @@ it('every --gpu-model counts, and one that would exclude or compare is refused',
   for (const model of ['!4090', '^4090', '-4090', 'A100,!4090', 'RTX -4090', '>3090', 'not 4090'])
     expect(await type(model)).toMatchObject({ code: 2, err: expect.stringContaining('that you accept') })
   await type('3090', 'A100-SXM4,H100')
-  expect(submit.mock.calls.map(([{ demand }]) => demand?.resources?.extra?.['gpu_model'])).toEqual([
+  expect(submit.mock.calls.map(([{ demand }]) => demand?.resources?.gpu_model)).toEqual([
     '3090,A100-SXM4,H100',
   ])
 })

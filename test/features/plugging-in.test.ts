@@ -57,25 +57,12 @@ test('2 machines: one more entry in the list gives a command, a call with its au
   expect((await populi('up', '--help', '--all')).out).toContain('--greet-word')
 })
 
-test('2 machines: the entry also gives a task option, with a filter and a variable', async () => {
+test('2 machines: the entry also gives a task option, with a variable', async () => {
   const { populi } = await deskAndAttic([...FEATURES, greetFeature], 'greet.word = "ahoy"')
   const greet = (...options: string[]) => populi('run', ...options, '--', 'printenv', 'GREETING')
 
-  expect((await greet('--greet', 'desk')).out).toBe('ahoy, desk\n')
-  expect((await greet('--greet', 'attic')).out).toBe('hello, attic\n')
-  expect((await greet('--greet', 'attic', '--on', 'attic')).err).toContain(
-    'attic: a machine does not greet itself',
-  )
-})
-
-test('2 machines, one without the feature: it gets the option neither as worker, as keeper nor as a possible leader', async () => {
-  const { populi } = await deskAndAttic([...FEATURES, greetFeature], '', FEATURES)
-  const errorOf = async (line: string) =>
-    (await populi(...line.split(' '), '--greet', 'all', '--', 'true')).err
-
-  expect(await errorOf('run --on attic')).toContain('does not know the option greet')
-  expect(await errorOf('submit --keeper attic')).toContain('needs an update')
-  await expect.poll(() => errorOf('schedule add a --cron @daily')).toContain('cannot use "--greet"')
+  expect((await greet('--greet', 'all', '--on', 'desk')).out).toBe('hello, all\n')
+  expect((await greet('--greet', 'all', '--on', 'attic')).out).toBe('ahoy, all\n')
 })
 
 const loading =

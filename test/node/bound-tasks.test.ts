@@ -380,14 +380,14 @@ describe('3 voters: the worker restarts', () => {
     [
       'with --on, a requirement and --restart never',
       { on: 'b' },
-      { labels: ['nas'], extra: { restart: 'never' } },
+      { labels: ['nas'], restart: 'never' as const },
       1,
     ],
     ['on its submitter', { on: 'a' }, {}, 2],
-    ['on its submitter, with --restart never', { on: 'a' }, { extra: { restart: 'never' } }, 1],
+    ['on its submitter, with --restart never', { on: 'a' }, { restart: 'never' as const }, 1],
     ['without --on', {}, {}, 2],
-    ['without --on, with --restart never', {}, { extra: { restart: 'never' } }, 1],
-    ['with --retries and --restart never', { on: 'b', retries: 2 }, { extra: { restart: 'never' } }, 1],
+    ['without --on, with --restart never', {}, { restart: 'never' as const }, 1],
+    ['with --retries and --restart never', { on: 'b', retries: 2 }, { restart: 'never' as const }, 1],
   ])('how often a task starts %s', async (name, options, resources, starts) => {
     await start()
     for (const one of 'abc')
@@ -433,7 +433,7 @@ describe('3 voters: the worker restarts', () => {
     await start()
     scene.mesh.facts.set('b', { features: [...LOG_FEATURES.known, 'option:restart'] })
     await run(2000)
-    const demand = { resources: { extra: { restart: 'always' } } }
+    const demand = { resources: { restart: 'always' as const } }
     const folder = { path: '/notes', also: [], deletes: false }
     const task = scene.submit(['fail', '5000'], { on: 'b', attached: false, mayBind: true, demand, folder })
     for (let count = 0; count < 12; count++) {

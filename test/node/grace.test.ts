@@ -2,21 +2,21 @@
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { LOG_FEATURES } from '../../src/authority/log-features.ts'
-import { LIMITS } from '../../src/base/index.ts'
+import { resourcesSchema } from '../../src/base/index.ts'
 import { sleep } from '../../src/node/index.ts'
 import { asksForResources, readGraceMs, type Work } from '../../src/task/index.ts'
 import { type Options, TaskScene } from './support/task-scene.ts'
 
 const GRACE_MS = 20_000
-const demand = { resources: { extra: { grace: GRACE_MS } } }
+const demand = { resources: { grace: GRACE_MS } }
 
-it('checkpoints bring a default, a value from outside is limited, and neither counts as a resource', () => {
+it('checkpoints bring a default, a value from outside is checked, and neither counts as a resource', () => {
   const work = { command: { files: { checkpoint: 'ck' } } } as unknown as Work
   expect(readGraceMs(work, {})).toBe(30_000)
-  expect([0, -1, 1e12].map((grace) => readGraceMs(work, { extra: { grace } }))).toEqual([
-    0,
-    0,
-    LIMITS.taskGraceMsMax,
+  expect([0, -1, 1e12].map((grace) => resourcesSchema.safeParse({ grace }).success)).toEqual([
+    true,
+    false,
+    false,
   ])
   expect(asksForResources({ demand })).toBe(false)
 })

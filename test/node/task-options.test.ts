@@ -70,7 +70,7 @@ const TASKS: Record<string, Record<string, Sample>> = {
     dataset: [
       'photos',
       [expect.stringMatching(/^desk:.*\/photos:photos$/)],
-      'task.demand.resources.extra.datasets',
+      'task.demand.resources.datasets',
     ],
     'same-path': [true, true],
     inputs: ['project', 'any', 'worker.command.files.watch'],
@@ -110,7 +110,7 @@ const TASKS: Record<string, Record<string, Sample>> = {
     'shared-folder': [true, ANY_TEXT, 'worker.command.files.shared'],
     after: ['earlier:any', true, 'request.after.0.anyEnd'],
     'no-same-path': [true, true],
-    'keep-beside': [true, true, 'task.demand.resources.extra.keep_beside'],
+    'keep-beside': [true, true, 'task.demand.resources.keep_beside'],
     environment: ['venv', ANY_TEXT, 'worker.command.environment.packages'],
   },
   grid: {

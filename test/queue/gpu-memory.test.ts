@@ -274,7 +274,7 @@ describe('an array with --share-gpu on a card of 24 GiB', () => {
   it('but not with --restart never', () => {
     const mesh = new Mesh(machine('big', 24)).array(SHARED, 3000)
     mesh.member()
-    mesh.member({ demand: { resources: { ...SHARED, extra: { restart: 'never' } } } })
+    mesh.member({ demand: { resources: { ...SHARED, restart: 'never' } } })
     expect(mesh.end(ARRAY + 3, outOfMemory(24, true))).toMatch(/^failed/)
   })
 })

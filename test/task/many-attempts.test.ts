@@ -69,7 +69,7 @@ describe('a task for a named machine whose lease ran out before the start', () =
 })
 
 describe('--restart always', () => {
-  const demand = { resources: { extra: { restart: 'always' } } }
+  const demand = { resources: { restart: 'always' as const } }
 
   function pauseAfter(script: SubmitterScript, outcome: Outcome): number {
     attempt(script, outcome)

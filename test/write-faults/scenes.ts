@@ -179,7 +179,7 @@ export const SCENES: Record<string, (user: User) => Promise<void>> = {
       command.make('data/notes')
       command.runsMs = FOR_EVER_MS
     }
-    const first = await user.submit('web', serve, { demand: { resources: { extra: { restart: 'always' } } } })
+    const first = await user.submit('web', serve, { demand: { resources: { restart: 'always' } } })
     await untilRunning(user, first)
     user.edit('main.py', 'the second version')
     const findNext = async () =>

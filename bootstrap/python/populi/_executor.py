@@ -90,7 +90,7 @@ class Executor(futures.Executor):
             if options.get(name) or (name == "machines" and request.get(name)):
                 raise ValueError(f"an Executor cannot use `{name}`; populi.submit can")
         resources = request["demand"].get("resources") or {}
-        if "restart" in resources.get("extra", {}):
+        if "restart" in resources:
             raise ValueError("an Executor cannot use `restart`; populi.submit can")
         for name in ("array", "after"):
             if request.pop(name, None):

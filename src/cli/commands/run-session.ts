@@ -167,7 +167,7 @@ export class RunSession {
     }
     // Forward SIGINT only if there is no terminal. With one, Ctrl-C arrives as a keystroke, and an interactive shell would ignore the signal.
     const interrupt = signal === 'SIGINT' && this.options.terminal === undefined
-    const graceMs = Number(this.request?.demand?.resources?.extra?.['grace'] ?? 0)
+    const graceMs = this.request?.demand?.resources?.grace ?? 0
     const how =
       interrupt && this.isRunning
         ? `: its command gets SIGINT and ${Math.max(LIMITS.execInterruptMsMax, graceMs) / 1000} s to end`

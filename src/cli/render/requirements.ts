@@ -1,6 +1,6 @@
 /** Describes the hardware that a task needs, and its limits. */
 
-import { type Demand, formatMemory, type Resources, readGpuFilters } from '../../base/index.ts'
+import { type Demand, formatMemory, type Resources } from '../../base/index.ts'
 import { printable } from './text.ts'
 
 /** Such as `2 GPUs, 20 GiB free each, joined by NVLink; 8 cores`; `undefined` when the task has no special needs. */
@@ -21,7 +21,7 @@ export function formatTaskRequirements({ resources = {} }: Demand): string | und
 function gpusText(resources: Resources): string | undefined {
   const { gpus = 0, min_vram_mib: vram, same_nvlink, share_gpu, min_driver, min_cuda } = resources
   if (gpus === 0) return undefined
-  const { model, minCompute } = readGpuFilters(resources)
+  const { gpu_model: model, min_compute: minCompute } = resources
   return [
     `${gpus} ${gpus === 1 ? 'GPU' : 'GPUs'}${share_gpu === true ? ', shared' : ''}`,
     ...(resources.gpu_kind === undefined ? [] : [`kind ${resources.gpu_kind}`]),

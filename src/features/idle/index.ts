@@ -12,7 +12,7 @@ export const idleFeature = defineFeature({
     {
       flag: '--idle-timeout <duration>',
       help: 'end the command when it has had no output, input or load for this long',
-      field: 'demand.resources.extra.idle_timeout',
+      field: 'demand.resources.idle_timeout',
       entries: ['run', 'submit', 'shell', 'mcp'],
       kind: durationKind({ minMs: LIMITS.idleTimeoutMsMin, maxMs: LIMITS.commandTimeoutMsMax }),
       since: '0.7',

@@ -12,7 +12,7 @@ export const inputsFeature = defineFeature({
     {
       flag: '--inputs <level>',
       help: 'what goes with the folder: only what git would commit (git), also small ignored files, typed paths and exported variables (project), or also all that the project names (all); ask repeats the questions (default: $POPULI_INPUTS, or your answers)',
-      field: 'demand.resources.extra.outside',
+      field: 'demand.resources.outside',
       entries: ['run', 'submit', 'shell'],
       choices: [...INPUT_LEVELS, 'ask'],
       since: '0.7',

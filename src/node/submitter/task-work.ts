@@ -109,8 +109,7 @@ function describeOrigin({
   const origin = copyOf === undefined ? folder?.path : folder?.origin
   // Without its folder's path, the worker could not tell which outside path `../x` is.
   const isHidden =
-    demand?.resources?.extra?.['no_same_path'] === true &&
-    readOutsidePaths(demand.resources).paths.length === 0
+    demand?.resources?.no_same_path === true && readOutsidePaths(demand.resources).paths.length === 0
   if (origin === undefined || isHidden) return {}
   return { origin, ...(folder?.alias && { alias: folder.alias }) }
 }

@@ -119,7 +119,7 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
   {
     flag: '--grace <duration>',
     help: `time to save between SIGTERM and SIGKILL when the command has to end (default: ${LIMITS.checkpointGraceMs / 1000}s with --checkpoint, otherwise \`lease.stopGraceMs\` of its node)`,
-    field: 'demand.resources.extra.grace',
+    field: 'demand.resources.grace',
     kind: durationKind({ minMs: 0, maxMs: LIMITS.taskGraceMsMax }),
     since: '0.4',
   },
@@ -200,19 +200,19 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
   {
     flag: '--image-defaults',
     help: 'use the entry point, user and stop signal of the image, and pass the command to that entry point',
-    field: 'demand.resources.extra.image_defaults',
+    field: 'demand.resources.image_defaults',
     since: '0.4',
   },
   {
     flag: '--pull',
     help: 'pull the image even if the worker has one of that name',
-    field: 'demand.resources.extra.pull',
+    field: 'demand.resources.pull',
     since: '0.4',
   },
   {
     flag: '--mount <name:target>',
     help: 'mount a named path at this place in the container, such as data:/data or data:/data:ro; can be repeated, and includes --path',
-    field: 'demand.resources.extra.mounts',
+    field: 'demand.resources.mounts',
     parse: parsePathMounts,
     isList: true,
     since: '0.4',
@@ -244,7 +244,7 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
   {
     flag: '--gpu-model <names>',
     help: 'use only GPUs with these words in their name, such as 3090 or "A100,H100"; can be repeated',
-    field: 'demand.resources.extra.gpu_model',
+    field: 'demand.resources.gpu_model',
     parse: parseGpuModels,
     isList: true,
     since: '0.6',
@@ -252,7 +252,7 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
   {
     flag: '--min-compute <version>',
     help: 'lowest compute capability that is accepted, such as 8.0 for bfloat16',
-    field: 'demand.resources.extra.min_compute',
+    field: 'demand.resources.min_compute',
     kind: COMPUTE_CAPABILITY_KIND,
     since: '0.6',
   },
@@ -449,7 +449,7 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
   {
     flag: '--restart <policy>',
     help: '`always` starts the command again whenever it ends or its machine restarts, with its data, until the task is cancelled, and needs --on; with `never`, a command that was interrupted fails instead of starting again',
-    field: 'demand.resources.extra.restart',
+    field: 'demand.resources.restart',
     entries: ['submit', 'schedule'],
     choices: ['always', 'never'],
     since: '0.4',

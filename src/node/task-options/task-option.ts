@@ -1,6 +1,6 @@
 /** The declaration of a task option. Flags, TOML keys, MCP arguments and version checks derive from it (ADR 0101). */
 
-import { featureNameForOption, type ProtocolFeature } from '../../base/index.ts'
+import type { ProtocolFeature } from '../../base/index.ts'
 import type { ValueKind } from '../../base/values/index.ts'
 
 /** An entry point through which tasks are started. The Python package counts as `submit`, and `mesh.toml` as `schedule`. */
@@ -12,7 +12,7 @@ export interface TaskOption {
   /** The command-line flag with its value placeholder, such as `--gpus <n>`. */
   readonly flag: string
   readonly help: string
-  /** The path of the option's value in a request. New options use `demand.resources.extra.NAME`, which needs no schema change. */
+  /** The path of the option's value in a request. */
   readonly field: string
   /** The entry points that accept this option. Defaults to `DEFAULT_ENTRIES`. */
   readonly entries?: readonly TaskEntryPoint[]
@@ -47,10 +47,7 @@ export const entryAcceptsOption = (
   { entries = DEFAULT_ENTRIES }: TaskOption,
 ): boolean => entries.includes(entry)
 
-export function requiredFeature({ field, needs }: TaskOption): string | undefined {
-  const [, name] = field.split('.extra.')
-  return name === undefined ? needs : featureNameForOption(name)
-}
+export const requiredFeature = ({ needs }: TaskOption): string | undefined => needs
 
 export const readOptionField = (request: object, { field }: TaskOption): unknown =>
   field.split('.').reduce<unknown>((holder, key) => Object(holder)[key], request)

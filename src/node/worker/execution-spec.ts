@@ -165,10 +165,7 @@ export const listPathMounts = (
   { resources }: WorkerTask,
   name: string,
 ): readonly ReturnType<typeof parsePathMount>[] =>
-  [resources?.extra?.['mounts'] ?? []]
-    .flat()
-    .map((text) => parsePathMount(String(text)))
-    .filter((mount) => mount.name === name)
+  (resources?.mounts ?? []).map((text) => parsePathMount(text)).filter((mount) => mount.name === name)
 
 /** Formats one notice per `--env` variable that the node has overridden. Omits the values, which may be secret. */
 export function formatEnvOverrideNotices(

@@ -24,7 +24,7 @@ test('a command replaces the entry point, and with the defaults of the image onl
     ...parseImageInspection('sha256:1 {"Entrypoint":["tool"],"Cmd":["-h"],"StopSignal":"QUIT"}'),
     engine: podman,
   }
-  const defaults = { image: 'app', extra: { image_defaults: true } }
+  const defaults = { image: 'app', image_defaults: true }
   expect(image).toMatchObject({ id: '1', stopSignal: 3 })
   expect(applyImageEntrypoint(['ls'], { image: 'app' }, image)).toEqual(['ls'])
   expect(applyImageEntrypoint(['app'], defaults, image)).toEqual(['tool', 'app'])
@@ -120,7 +120,7 @@ test('a guest and root are warned that they do not get the user of the image', (
 })
 
 test('only a task without a command runs the default one', () => {
-  const resources = { image: 'app', extra: { image_defaults: true } }
+  const resources = { image: 'app', image_defaults: true }
   expect(
     ['image:app', 'ls'].map((word) => runsImageDefaultCommand({ argv: [word], env: {} }, resources)),
   ).toEqual([true, false])

@@ -425,7 +425,6 @@ test('the tokens of URLs leave the record for variables, and a retry keeps only 
   expect(Object.keys(withUrlSecrets(request, []).secrets ?? {})).toHaveLength(2)
   expect(withUrlSecrets({ ...request, environment: undefined }, [])).toMatchObject({
     secrets: { OWN: 'shell' },
-    demand: { resources: { extra: expect.not.objectContaining({ url_variables: true }) } },
   })
 })
 

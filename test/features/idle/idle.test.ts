@@ -48,7 +48,7 @@ afterEach(() => expect(mesh.failures).toEqual([]))
 async function submit(line: string, idleMs?: number, more: Partial<RunRequest> = {}) {
   const submission = mesh.get('desk').node.submitter.submit({
     argv: line.split(' '),
-    demand: { resources: { gpus: 1, ...(idleMs && { extra: { idle_timeout: idleMs } }) } },
+    demand: { resources: { gpus: 1, ...(idleMs && { idle_timeout: idleMs }) } },
     on: 'desk',
     cwd: undefined,
     env: {},

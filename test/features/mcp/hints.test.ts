@@ -7,7 +7,7 @@ it('rewrites the flag of every task option that is a tool argument, and no other
   const added: TaskOption = {
     flag: '--max-open-files <n>',
     help: '',
-    field: 'demand.resources.extra.open',
+    field: 'demand.resources.open',
     tool: { type: 'number', help: '' },
   }
   const taskOptions = allTaskOptions([{ taskOptions: [added] }])

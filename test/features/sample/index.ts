@@ -38,9 +38,8 @@ function create({ node, registry, config, identity }: Host): FeatureParts<typeof
     handlers: {
       greet: (asked) => node.rpc.request(registry.find(asked.node).peer, GREET, identity.nodeId, 60_000),
     },
-    filter: ({ extra }, { id }) => (extra?.['greet'] === id ? 'a machine does not greet itself' : undefined),
-    steps: ({ record, around }) => {
-      const name = (around ?? record).resources?.extra?.['greet']
+    steps: ({ command }) => {
+      const name = command?.env?.['GREETED']
       if (name === undefined) return []
       const { greeting } = readFeatureSettings(config, SETTINGS)
       return [{ phase: 'launch', start: () => ({ env: { GREETING: `${greeting}, ${name}` } }) }]
@@ -56,8 +55,7 @@ export const greetFeature = defineFeature({
     {
       flag: '--greet <name>',
       help: 'put a greeting for this name into $GREETING',
-      field: 'demand.resources.extra.greet',
-      since: '0.4',
+      field: 'env.GREETED',
       tool: { type: 'text', help: 'whom $GREETING greets' },
     },
   ],

@@ -82,7 +82,7 @@ class History {
   /** @param key that of the task which is repeated. */
   async start(key?: string, sameCodeAs?: string): Promise<void> {
     const { home, edits } = this
-    const demand = { resources: { extra: { restart: 'always', ...(key && { server: key }) } } }
+    const demand = { resources: { restart: 'always', ...(key && { server: key }) } }
     const typed = {
       name: 'web',
       on: 'nas',

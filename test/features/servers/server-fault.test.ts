@@ -4,7 +4,7 @@ import { findServerFault } from '../../../src/features/servers/node/server-fault
 import type { TaskRecord } from '../../../src/task/index.ts'
 import { exited, granted, restarted, result, SubmitterScript, started, WORKER } from '../../task/support.ts'
 
-const demand = { resources: { extra: { restart: 'always' } } }
+const demand = { resources: { restart: 'always' as const } }
 
 /** A server whose last change of state was at time 0. */
 const server = (state: string, pauseMs: number, more: object = {}, ranMs = 100) =>

@@ -8,7 +8,7 @@ import { temporaryFolder } from '../files/process/support.ts'
 
 function scene(path = join(temporaryFolder(), 'servers.json')) {
   const self = { peerId: 'peer', nodeId: 'laptop' }
-  const demand = { resources: { extra: { restart: 'always' } } }
+  const demand = { resources: { restart: 'always' } }
   /** Each call is a new start of the node, with these tasks in its journal. */
   return (name: string | undefined, ...tasks: object[]) => {
     const listTasks = () => tasks.map((one) => ({ name, node: 'desk', ...one }) as never)

@@ -298,7 +298,7 @@ describe('a task that needs GPUs', () => {
     machine.take(2, { gpus: 1, share_gpu: true })
     machine.gpus.giveBack(executionIdOf(offer(2)))
     expect(wasShared()).toBe(true)
-    machine.take(3, { gpus: 1, share_gpu: true, extra: { restart: 'always' } })
+    machine.take(3, { gpus: 1, share_gpu: true, restart: 'always' })
     expect(wasShared()).toBe(false)
   })
 
@@ -350,11 +350,11 @@ describe('a task that needs GPUs', () => {
     [{ gpus: 2 }, 'GPU-0,GPU-2'],
     [{ gpus: 3 }, 'GPU-3,GPU-1,GPU-0'],
     [{ gpus: 1, smallest_gpu: true }, 'GPU-1'],
-    [{ gpus: 2, extra: { min_compute: '8' } }, 'GPU-3,GPU-1'],
-    [{ gpus: 1, extra: { min_compute: '8.9' } }, 'gpu_model_missing'],
-    [{ gpus: 1, extra: { gpu_model: 'p40' } }, 'GPU-0'],
-    [{ gpus: 1, extra: { gpu_model: 'A100, rtx3080' } }, 'GPU-1'],
-    [{ gpus: 1, extra: { gpu_model: 'P4' } }, 'gpu_model_missing'],
+    [{ gpus: 2, min_compute: '8' }, 'GPU-3,GPU-1'],
+    [{ gpus: 1, min_compute: '8.9' }, 'gpu_model_missing'],
+    [{ gpus: 1, gpu_model: 'p40' }, 'GPU-0'],
+    [{ gpus: 1, gpu_model: 'A100, rtx3080' }, 'GPU-1'],
+    [{ gpus: 1, gpu_model: 'P4' }, 'gpu_model_missing'],
   ])('of two P40, a 3080 and a 3090, %j gets %s', (resources, expected) => {
     const machine = new Machine()
     machine.sample(P40, RTX_3080, P40, RTX_3090)

@@ -135,10 +135,7 @@ test('a task leaves the fastest card to a later one that can use no other', asyn
   await start({ desk: [300, 100] })
   submit('desk', 1000, { gpus: 2 })
   await mesh.time.run(100)
-  const tasks = [
-    submit('desk', 1000, { priority: 200 }),
-    submit('desk', 1000, { extra: { gpu_model: '300' } }),
-  ]
+  const tasks = [submit('desk', 1000, { priority: 200 }), submit('desk', 1000, { gpu_model: '300' })]
   await mesh.time.run(1500)
   expect(tasks.map((one) => findStart(one)?.env['CUDA_VISIBLE_DEVICES'])).toEqual(['desk-1', 'desk-0'])
 })
@@ -174,7 +171,7 @@ test('an array tries an avoided machine again while the other one is taken', asy
   mesh.get('attic').executor.isBroken = true
   const array = submit('notebook', 2000, { members: 12 })
   await mesh.time.run(500)
-  submit('desk', 1e9, { priority: 255, extra: { gpu_model: '100' } })
+  submit('desk', 1e9, { priority: 255, gpu_model: '100' })
   await mesh.time.run(3000)
   expect(mesh.get('attic').executor.spans).toHaveLength(3)
   mesh.get('attic').executor.isBroken = false
@@ -259,9 +256,7 @@ test.each(['b', 'c', 'd'])('a group passes a sweep on two machines while a long 
 
 test('a task that wants the GPUs of another machine does not count for the place', async () => {
   await start({ desk: [300], attic: [100] })
-  const tasks = ['100', '100', '300', '300'].map((gpu_model) =>
-    submit('desk', 5000, { extra: { gpu_model } }),
-  )
+  const tasks = ['100', '100', '300', '300'].map((gpu_model) => submit('desk', 5000, { gpu_model }))
   await mesh.time.run(500)
   const places = tasks.map(
     ({ task }) => explainTask(mesh.get('desk').node.queue.view(), task.record).place?.ahead,

@@ -73,10 +73,9 @@ function submit(
     deletes: false,
     ...(saves && { checkpoint: 'saved' }),
   }
-  const extra = saves && { extra: { grace: SAVING_MS, ...resources?.extra } }
   return mesh.get(from).node.submitter.submit({
     argv: ['sleep', String(ms)],
-    demand: { ...demand, resources: { gpus: 1, ...resources, ...extra } },
+    demand: { ...demand, resources: { gpus: 1, ...(saves && { grace: SAVING_MS }), ...resources } },
     ...((saves || bytes) && { folder, folderBytes: bytes ?? 2500 }),
     ...(members && { array: { indices: [[1, members]] } }),
     ...{ on, attached, timeoutMs, cwd: undefined, env: {} },
@@ -175,7 +174,7 @@ test.each<[string, Options]>([
 test.each<[string, Options]>([
   ['has no checkpoints', { saves: false }],
   ['has the same priority', { priority: 192 }],
-  ['has --restart never', { resources: { extra: { restart: 'never' } } }],
+  ['has --restart never', { resources: { restart: 'never' } }],
   ['has --no-wait', { noWait: true }],
   ['was typed on an older version', { neverPreempted: true }],
 ])('a task that %s is not stopped', async (_, options) => {

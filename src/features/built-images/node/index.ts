@@ -17,8 +17,8 @@ const HAS_IMAGE = peerRequest('images.has', {
 export function create({ node, containers: { images } }: Host): FeatureParts {
   node.rpc.handle(HAS_IMAGE, async ({ image }) => (await images.findBuild(image)) !== undefined)
   const completeRequest = async ({ imageBuild: _, ...request }: RunRequest): Promise<RunRequest> => {
-    const { image, extra } = request.demand?.resources ?? {}
-    const build = image === undefined || extra?.['pull'] ? undefined : await images.findBuild(image)
+    const { image, pull } = request.demand?.resources ?? {}
+    const build = image === undefined || pull ? undefined : await images.findBuild(image)
     if (image === undefined || !build?.isBuiltHere) return request
     const workers = node.membership.members().filter(({ self, peer, record }) => {
       return (

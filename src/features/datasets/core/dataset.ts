@@ -28,7 +28,6 @@ export function listDatasets(resources: Resources | undefined): Dataset[] {
 export function withDatasets<
   Request extends { readonly demand?: { readonly resources?: Resources | undefined } | undefined },
 >(request: Request, datasets: readonly Dataset[]): Request {
-  const { resources } = request.demand ?? {}
-  const extra = { ...resources?.extra, datasets: datasets.map(formatDataset) }
-  return { ...request, demand: { ...request.demand, resources: { ...resources, extra } } }
+  const resources = { ...request.demand?.resources, datasets: datasets.map(formatDataset) }
+  return { ...request, demand: { ...request.demand, resources } }
 }

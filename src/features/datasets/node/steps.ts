@@ -33,7 +33,7 @@ export class DatasetSteps {
     const { record } = init
     const inside = this.installer.buildStepInside(init)
     if (inside) return [inside]
-    if (record.resources?.extra?.['datasets'] === undefined) return []
+    if (record.resources?.datasets === undefined) return []
     const fetched: FetchedDataset[] = []
     let originals: Originals = []
     const releases: (() => void)[] = []

@@ -5,7 +5,6 @@ import { join, resolve } from 'node:path'
 import {
   CodedError,
   type FixedDataset,
-  featureNameForOption,
   invalidInput,
   isAtOrBelow,
   isNetworkError,
@@ -40,7 +39,7 @@ function checkName(dataset: Dataset, all: readonly Dataset[], { folder, demand }
   const twin = all.find((other) => other !== dataset && areOverlapping(other.name, name))
   if (twin)
     throw refuse(`names that do not overlap; for ${dataset.path} and ${twin.path}, name a folder above both`)
-  const live = [demand?.resources?.extra?.['live'] ?? []].flat().map(String)
+  const live = demand?.resources?.live ?? []
   const clash = [...folder.also, ...(folder.alsoIfThere ?? []), ...live, folder.checkpoint ?? []]
     .flat()
     .find((path) => isAtOrBelow(path, name))
@@ -105,8 +104,6 @@ export class DatasetSubmitter {
     if (refusal !== undefined) throw refusal
     if (fixed !== undefined) return await this.requireState(dataset, peer, fixed)
     if (peer === identity.peerId) return await this.source.require(path)
-    if (node.features.lacks(peer, featureNameForOption('datasets')))
-      throw new CodedError('dataset.old_source', { source })
     if (node.membership.isReachable(peer))
       await node.rpc.request(peer, INSPECT_DATASET, { path }, ANSWER_MS_MAX).catch((thrown: unknown) => {
         if (!isNetworkError(toCodedError(thrown))) throw thrown

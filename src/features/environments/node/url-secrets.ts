@@ -71,7 +71,7 @@ export const hidePackageSecrets = (installed: Installed, secrets: UrlSecrets): I
  * @param hidden the names of the stored secrets that the record has just got.
  */
 export function withUrlSecrets(request: RunRequest, hidden: Iterable<string>): RunRequest {
-  const { environment, demand } = request
+  const { environment } = request
   const ofIndexes = listAllIndexes(environment).flatMap(({ url }) => listUrlVariables(url))
   const names = [...hidden, ...ofIndexes.filter((name) => name.startsWith(PREFIX))]
   const before = Object.entries(request.secrets ?? {})
@@ -79,14 +79,5 @@ export function withUrlSecrets(request: RunRequest, hidden: Iterable<string>): R
     ...before.filter(([name]) => !name.startsWith(PREFIX)),
     ...names.map((name) => [name, 'store']),
   ]
-  const { url_variables: had, ...others } = demand?.resources?.extra ?? {}
-  // A worker of version 0.6 would find nothing at such an index, and take PyPI's package of the same name.
-  const isNeeded = names.length + ofIndexes.length > 0
-  if (!isNeeded && had === undefined) return request
-  const extra = { ...others, ...(isNeeded && { url_variables: true }) }
-  return {
-    ...request,
-    secrets: secrets.length > 0 ? Object.fromEntries(secrets) : undefined,
-    demand: { ...demand, resources: { ...demand?.resources, extra } },
-  }
+  return { ...request, secrets: secrets.length > 0 ? Object.fromEntries(secrets) : undefined }
 }

@@ -228,7 +228,7 @@ function originOf(
     task,
     attempts: { first: findFirstContinued(record, { number, peer }), last: number },
     partOf,
-    ...(record.demand.resources?.extra?.['keep_beside'] === true && { keepsBeside: true }),
+    ...(record.demand.resources?.keep_beside === true && { keepsBeside: true }),
     ...(uploadedFolderOf(work)?.shared && record.partOf && { sharedBy: record.partOf }),
     ...(folder?.snapshot && { poolCopy: `${uploadedFolderOf(work)?.shared ?? task} ${node}` }),
     // A restarted group must not see the results of its previous round, unless it uses checkpoints.

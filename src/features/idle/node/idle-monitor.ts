@@ -1,6 +1,6 @@
 /** Polls the activity of this worker's tasks. It ends those that reach their idle timeout, and finds those that are silent on their GPUs. */
 
-import { isEndless, LIMITS, type Resources } from '../../../base/index.ts'
+import { isEndless, LIMITS } from '../../../base/index.ts'
 import type { NodeRecord } from '../../../membership/index.ts'
 import {
   defaultTaskNameOf,
@@ -12,12 +12,6 @@ import {
 import { isPlaceholder, kindOfTask } from '../../../task/index.ts'
 import { IdleClock } from '../core/idle-clock.ts'
 import type { MeasureTask } from './task-processes.ts'
-
-export function readIdleTimeoutMs(resources: Resources | undefined): number | undefined {
-  const asked = resources?.extra?.['idle_timeout']
-  // The schema of `extra` accepts any value.
-  return typeof asked === 'number' ? Math.max(asked, LIMITS.idleTimeoutMsMin) : undefined
-}
 
 type MonitorHost = Pick<Host, 'node' | 'gpus' | 'events' | 'identity'>
 
@@ -39,7 +33,7 @@ export class IdleMonitor {
     let measure: MeasureTask | undefined
     for (const [attempt, all] of Map.groupBy(attemptTable.live, (one) => attemptTable.around(one) ?? one)) {
       const { record } = attempt.task
-      const idleTimeoutMs = readIdleTimeoutMs(record.resources)
+      const idleTimeoutMs = record.resources?.idle_timeout
       const own = gpus
         .uuidsOf(executionIdOf(record))
         .map((uuid) => gpus.inventory.find((gpu) => gpu.uuid === uuid))
@@ -72,7 +66,7 @@ export class IdleMonitor {
       isInteractive ||
       record.wasEntered ||
       isPlaceholder(record) ||
-      readIdleTimeoutMs(record.resources) !== undefined ||
+      record.resources?.idle_timeout !== undefined ||
       gpus.models?.isServerTask(String(record.taskId))
     const idleMs = node.reservations.hasGpuWaiters ? clock.unusedMs : isMeantToWait ? 0 : clock.silentMs
     return !isEndless(record.resources) && idleMs >= LIMITS.idleGpuTaskMsMax

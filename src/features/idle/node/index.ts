@@ -3,7 +3,7 @@ import { CORE_CALLS } from '../../../node/control/index.ts'
 import type { FeatureParts, Host } from '../../../node/index.ts'
 import { nameOfTask } from '../../anywhere/spec.ts'
 import { POLL_MS } from '../core/idle-clock.ts'
-import { IdleMonitor, readIdleTimeoutMs } from './idle-monitor.ts'
+import { IdleMonitor } from './idle-monitor.ts'
 import { SilentTasks } from './silent-tasks.ts'
 import { scanTaskProcesses } from './task-processes.ts'
 
@@ -18,7 +18,7 @@ export function create(host: Host): FeatureParts {
     handlers: {},
     admit: (request) => {
       const { demand, machines } = request
-      if (readIdleTimeoutMs(demand?.resources) === undefined) return request
+      if (demand?.resources?.idle_timeout === undefined) return request
       if (isEndless(demand?.resources)) throw new CodedError('task.not_for_restart', { option: OPTION })
       // A rank may wait while another one works, and its end would end them all.
       if (machines !== undefined)
@@ -26,7 +26,7 @@ export function create(host: Host): FeatureParts {
       return request
     },
     filter: (resources, { host_triple: triple }) =>
-      readIdleTimeoutMs(resources) !== undefined && triple?.endsWith('darwin')
+      resources.idle_timeout !== undefined && triple?.endsWith('darwin')
         ? `macOS does not measure the load of a task, which ${OPTION} needs`
         : undefined,
     ready: () =>

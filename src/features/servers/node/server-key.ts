@@ -72,7 +72,7 @@ export class ServerKeys {
     const { self, listTasks, existing } = this.init
     const { demand, keeper, retryOf } = request
     const key = serverKeyOf(demand?.resources) ?? this.choose(request)
-    const resources = { ...demand?.resources, extra: { ...demand?.resources?.extra, server: key } }
+    const resources = { ...demand?.resources, server: key }
     const folderSeen = {
       ...request.folderSeen,
       serverCommits: listCommits(key, this.recordNames(), listTasks()),

@@ -32,11 +32,11 @@ async function fetchImage(
   hasNvidiaGpus: boolean,
 ): Promise<StepOutput> {
   if (images === undefined) throw new CodedError('container.no_engine')
-  const { paths = [], extra } = resources
+  const { paths = [], pull } = resources
   const isOfGuest = isGuest?.(submitter) === true
   // The result of the check could name private files, which a guest must not learn.
   let notices = isOfGuest ? '' : await images.checkPaths(paths.flatMap((one) => config.paths[one] ?? []))
-  const request = { image: name, alwaysPulls: extra?.['pull'] === true, hasNvidiaGpus }
+  const request = { image: name, alwaysPulls: pull === true, hasNvidiaGpus }
   const image = await images.fetch(request, (pull) => report({ ...NO_FILE_PROGRESS, pull }), signal)
   const own = command?.image_build
   const used = own && (await images.findBuild(name, image.engine))

@@ -21,8 +21,8 @@ const uploads = (files: object) => ({ work: { command: { files } } })
 
 const RUNNING = { state: 'running', outcome: undefined }
 const FAILED = { state: 'failed', outcome: undefined }
-const SERVER = { demand: { resources: { extra: { restart: 'always' } } } }
-const KEYED = { demand: { resources: { extra: { restart: 'always', server: 'a'.repeat(32) } } } }
+const SERVER = { demand: { resources: { restart: 'always' } } }
+const KEYED = { demand: { resources: { restart: 'always', server: 'a'.repeat(32) } } }
 const CHECKPOINTS = uploads({ checkpoint: 'ck' })
 const LOST = { earlier: [{ number: 1, nodeId: 'nas' }] }
 const EARLIER = { earlier: [{ number: 1, ...exited() }] }

@@ -19,8 +19,6 @@ export const OFFER_LIVE_FILES = peerRequest('live.offer', {
 
 /** The values of `--live`, without those that lead out of the folder. */
 export const listLivePaths = (resources: Resources | undefined): string[] =>
-  [resources?.extra?.['live'] ?? []]
-    .flat()
-    .map(String)
+  (resources?.live ?? [])
     .filter((path) => !path.split('/').some((name) => /^\.{0,2}$/.test(name)))
     .slice(0, LIMITS.keptPathsMax)

@@ -49,7 +49,7 @@ const describeBlocker = ({ cause, hint }: MountBlocker): string => `${cause}; ${
 /** Why a command gets no mount on any machine. @param text its words. */
 function findOwnBlocker(resources: Resources | undefined, text: string): MountBlocker | undefined {
   const [program] = PROJECT_TOOLS.setuidPrograms.exec(text) ?? []
-  if (program === undefined || resources?.extra?.['same_path'] === true) return undefined
+  if (program === undefined || resources?.same_path === true) return undefined
   return {
     cause: `${program} does not work beside such a mount`,
     hint: `run ${program} as a task of its own`,
@@ -63,14 +63,13 @@ export function requireMount({ node }: Host, request: RunRequest): RunRequest {
   const { on, folder, argv = [], demand: { resources } = {} } = request
   if (!folder || !needsMount(resources)) return request
   const ofNode = node.membership.members().find(({ nodeId }) => nodeId === on)?.record?.no_mount
-  if (on !== undefined && ofNode && resources?.extra?.['same_path'] === true)
+  if (on !== undefined && ofNode && resources?.same_path === true)
     throw new CodedError('files.no_same_path', {
       node: on,
       path: folder.origin ?? folder.path,
       cause: ofNode,
     })
-  const own =
-    resources?.extra?.['no_same_path'] === true ? NO_SAME_PATH : findOwnBlocker(resources, argv.join(' '))
+  const own = resources?.no_same_path === true ? NO_SAME_PATH : findOwnBlocker(resources, argv.join(' '))
   const [cause, { mounted }] = [own ? describeBlocker(own) : ofNode, readOutsidePaths(resources)]
   if (!cause || mounted.length === 0) return request
   throw new CodedError('files.no_outside_mount', {
@@ -197,7 +196,7 @@ export class SamePath {
     const isGuest = host.node.isGuest(record.submitter)
     const isConfined = isGuest || record.resources?.image !== undefined
     const unmounted: View = { copy, isConfined, points: [] }
-    if (record.resources?.extra?.['no_same_path'] === true)
+    if (record.resources?.no_same_path === true)
       return this.show(record, command, unmounted, describeBlocker(NO_SAME_PATH))
     const alias =
       command.files?.alias && !this.checkOrigin(command.files.alias, isConfined)
@@ -212,12 +211,7 @@ export class SamePath {
       alias,
       searchPath: isConfined ? undefined : await this.readSearchPath(),
     }
-    const facts = await readPathFacts(
-      command,
-      program,
-      place,
-      record.resources?.extra?.['same_path'] === true,
-    )
+    const facts = await readPathFacts(command, program, place, record.resources?.same_path === true)
     const { paths, mounted } = readPlainOutsidePaths(record)
     const chosen = chooseRoot(facts)
     // A script with `sudo` would fail under a mount that replaced words can do without.

@@ -148,8 +148,7 @@ function textsOf(settings: SchedulePlanView['settings'] | undefined, changed: re
   if (settings === undefined) return {}
   const { argv, cron, zone, lateMs, on, cwd, demand, variables, retries, timeoutMs } = settings
   const names = variables.toSorted().map((name) => (changed.includes(name) ? `${name} (new value)` : name))
-  const { extra, ...declared } = demand.resources ?? {}
-  const demands = Object.entries({ ...declared, ...extra }).map(([key, value]) => [
+  const demands = Object.entries(demand.resources ?? {}).map(([key, value]) => [
     key.replaceAll('_', '-'),
     [value].flat().join(', '),
   ])

@@ -119,8 +119,11 @@ async function forThisMachine(cli: Cli, wanted: DeclaredSchedule): Promise<Decla
   ).catch(() => true)
   if (fits) return { ...wanted, settings, paused: true }
   await cli.tell(`this machine cannot meet the demands of ${name}, so it runs here without them`)
-  const { paths, image, extra } = resources
-  const demand = { resources: { ...(paths && { paths }), ...(image && { image, ...(extra && { extra }) }) } }
+  const { paths, image, image_defaults, pull, mounts, grace, idle_timeout } = resources
+  const kept = { paths, ...(image && { image, image_defaults, pull, mounts, grace, idle_timeout }) }
+  const demand = {
+    resources: Object.fromEntries(Object.entries(kept).filter(([, value]) => value !== undefined)),
+  }
   return { ...wanted, settings: { ...settings, demand }, paused: true }
 }
 
