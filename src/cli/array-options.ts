@@ -1,7 +1,7 @@
 /** Turns a run request into a task array, according to `--array`, `--each`, `--grid` or `--everywhere`. */
 
 import { CodedError, checkLimit, invalidInput, LIMITS, type Notice, notice } from '../base/index.ts'
-import { hasEmptyGridValue, hasPlaceholder, listGridNames } from '../base/values/index.ts'
+import { hasPlaceholder, listGridNames } from '../base/values/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
 import {
   type ArrayIndices,
@@ -11,7 +11,6 @@ import {
 } from '../node/task-options/index.ts'
 import type { Cli } from './command.ts'
 import { listMisreadAxis } from './grid-forms.ts'
-import { checkNodeSupportsOptions, isOlderNode } from './older-node.ts'
 import { listGivenOptions } from './options.ts'
 import { formatReasonWithCode } from './render/task.ts'
 
@@ -24,9 +23,6 @@ export interface ArrayOptions {
   readonly atOnce?: number
   readonly maxFailures?: number
 }
-
-/** The default of `--at-once` in version 0.2. A node of that version requires `atOnce` in every array request. */
-const OLDER_AT_ONCE = 4
 
 /** A pipe can be read only once, and the plan of inputs needs its lines before the array does. */
 const pipedLines = new WeakMap<Cli['io'], Promise<readonly string[]>>()
@@ -68,8 +64,6 @@ export async function applyArrayOptions(
   })
   if (grid !== undefined) {
     const whole = { ...request, array: { ...buildGrid(grid), ...limits } }
-    if (hasEmptyGridValue(whole.array))
-      await checkNodeSupportsOptions(cli, { 'an empty value of --grid': true }, '0.7')
     await cli.notices.print(grid.flatMap(listMisreadAxis))
     if (!hasCommand) return whole
     checkGrid(whole)
@@ -83,14 +77,7 @@ export async function applyArrayOptions(
     const lines = groupLines(await readEachLines(cli.io, each), maxArgs)
     return { ...request, argv, array: { indices: [[1, lines.length]], ...limits, maxArgs, lines } }
   }
-  if (array !== undefined) {
-    const isOlder = atOnce === undefined && (await isOlderNode(cli, '0.3'))
-    return {
-      ...request,
-      array: { indices: array.indices, ...limits, ...(isOlder && { atOnce: OLDER_AT_ONCE }) },
-    }
-  }
-  await checkNodeSupportsOptions(cli, { '--everywhere': true }, '0.3')
+  if (array !== undefined) return { ...request, array: { indices: array.indices, ...limits } }
   const machines = await lendingMachines(cli, request)
   return { ...request, array: { indices: [[1, machines.length]], ...limits, machines } }
 }

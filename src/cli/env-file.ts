@@ -10,7 +10,7 @@ const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', '
 const REFERENCE = /\$\{([A-Za-z_]\w*)(?::-([^}$\\\n]*))?\}|\$+[{(A-Za-z_]/g
 const ESCAPE_OR_REFERENCE = new RegExp(`\\\\.|${REFERENCE.source}`, 'gs')
 const QUOTED = { "'": /^'([^']*)'/, '"': /^"((?:[^"\\]|\\.)*)"/s } as const
-/** `\'` is an apostrophe only if text follows, because version 0.3 accepted `'C:\data\'`. */
+/** `\'` is an apostrophe only if text follows, so that `'C:\data\'` ends at its quote. */
 const HAS_ESCAPED_APOSTROPHE = /^'[^']*\\'[^\S\n]*[^\s#]/
 const SINGLE_QUOTED_WITH_ESCAPES = /^'((?:[^'\\]|\\.)*)'/s
 

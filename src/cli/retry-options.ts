@@ -14,7 +14,6 @@ import type { RetryChanges, RunRequest } from '../node/control/index.ts'
 import { type Dependencies, optionName } from '../node/task-options/index.ts'
 import { applyArrayOptions } from './array-options.ts'
 import type { Cli } from './command.ts'
-import { checkNodeSupportsOptions, isOlderNode } from './older-node.ts'
 import {
   buildRunRequest,
   completeRequest,
@@ -47,7 +46,6 @@ export async function readRetryChanges(
   if (typed.length + argv.length === 0) return {}
   if (argv.length > 0 && !cli.words.includes('--'))
     throw invalidInput('command', quoteForShell(argv), 'one task, and a new command only after --')
-  // An older node takes new values for the secrets that the task has.
   const hasOnlySecrets =
     typed.every(({ flag }) => /^--env\b/.test(flag)) &&
     Object.values(flags.env ?? {}).every((value) => value === null)
@@ -55,12 +53,8 @@ export async function readRetryChanges(
   const isOwn =
     old.folder?.isCopy !== true &&
     (await cli.client.tasks()).some((one) => includesTask(rangesOfTask(one), taskId))
-  if (argv.length === 0 && hasOnlySecrets && (!isOwn || (await isOlderNode(cli, '0.6')))) return {}
-  await checkNodeSupportsOptions(
-    cli,
-    { [typed[0] ? `--${optionName(typed[0])}` : 'a new command']: true },
-    '0.6',
-  )
+  // New values for the secrets of another machine's task change none of its options.
+  if (argv.length === 0 && hasOnlySecrets && !isOwn) return {}
   const local = typed.find(
     ({ field, includesFiles }) => includesFiles || /^(folder|environment)\b/.test(field),
   )

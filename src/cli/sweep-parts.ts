@@ -3,11 +3,10 @@
 import { formatFirstFew, type TaskId } from '../base/index.ts'
 import type { TaskUse, TaskView } from '../node/control/index.ts'
 import type { Cli, SweepPart, SweepRun } from './command.ts'
-import { isOlderNode } from './older-node.ts'
 
 /** @returns nothing for a task that is no array. */
 export async function listSweepParts(cli: Cli, task: TaskView): Promise<readonly SweepPart[]> {
-  if (task.array === undefined || (await isOlderNode(cli, '0.6'))) return []
+  if (task.array === undefined) return []
   return (await cli.features.find((one) => one.listSweepParts)?.listSweepParts?.(cli, task)) ?? []
 }
 

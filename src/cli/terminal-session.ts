@@ -91,8 +91,7 @@ async function show(cli: Cli, task: TaskId, window: Window, shownBytes?: number)
       await client.window(task, { columns, rows: Math.max(1, rows - 1) })
       await client.window(task, { columns, rows })
       if (window.keys !== undefined) client.keys(task, window.keys).catch(() => undefined)
-      const tail = from === undefined ? { bytes: 0 } : { from }
-      await client.logs(task, { follow: true, tail }, print, left.signal)
+      await client.logs(task, { follow: true, tail: { from } }, print, left.signal)
       const result = await client.wait(task, left.signal)
       window.close(result.exitCode === undefined)
       if (result.exitCode === undefined || result.mayBeRunning === true || result.reason === 'timed_out')
@@ -111,17 +110,15 @@ async function show(cli: Cli, task: TaskId, window: Window, shownBytes?: number)
   }
 }
 
-/** Shows the end of the earlier output. @returns the position after it, which an older node does not tell. */
-async function replay(cli: Cli, task: TaskId, signal: AbortSignal): Promise<number | undefined> {
+/** Shows the end of the earlier output. @returns the position after it. */
+async function replay(cli: Cli, task: TaskId, signal: AbortSignal): Promise<number> {
   const events: LogEvent[] = []
   const request = { follow: false, tail: { bytes: SHOWN_BYTES }, tellsPosition: true }
   await cli.client.logs(task, request, async (event) => void events.push(event), signal)
   const chunks = events.flatMap((event) => (event.type === 'output' ? [event.chunk] : []))
   await cli.pass({ type: 'output', stream: 'stdout', chunk: withoutTerminalQueries(Buffer.concat(chunks)) })
-  const start = events[0]?.type === 'missing' ? events[0].position : undefined
-  return start === undefined
-    ? undefined
-    : events.reduce((at, one) => at + (one.type === 'output' ? one.chunk.length : one.bytes), start)
+  const start = (events[0]?.type === 'missing' && events[0].position) || 0
+  return events.reduce((at, one) => at + (one.type === 'output' ? one.chunk.length : one.bytes), start)
 }
 
 async function tellOpen(cli: Cli, task: TaskId): Promise<number> {

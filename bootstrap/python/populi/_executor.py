@@ -8,7 +8,6 @@ import functools
 import itertools
 import math
 import os
-import re
 import secrets
 import threading
 import weakref
@@ -82,8 +81,8 @@ class Executor(futures.Executor):
         try:
             node, request = prepare(["python"], env or {}, own | options)
         except Error as error:
-            # The program `populi` is older than this package, or the setup installs the packages.
-            if not re.search("unknown option.*environment|that the setup installs", str(error)):
+            # The setup installs the packages.
+            if "that the setup installs" not in str(error):
                 raise
             node, request = prepare(["python"], env or {}, options)
         for name in _ONLY_FOR_SUBMIT:

@@ -53,16 +53,8 @@ class Folder:
 
     def _take(self) -> None:
         folder = self._request["folder"]
-        try:
-            folder["snapshot"] = self._node.across_restart(lambda: self._ask("take"))["id"]
-            self._is_watched = not folder.get("followsEdits")
-        except Error as error:
-            if error.code != "wire.unknown_type":
-                raise
-            self._warn(
-                "the node here is older than version 0.4, so each process takes the folder anew, "
-                "and its files arrive at its end; update and restart the node"
-            )
+        folder["snapshot"] = self._node.across_restart(lambda: self._ask("take"))["id"]
+        self._is_watched = not folder.get("followsEdits")
         self._is_taken = True
 
     def replace(self, expired: str | None) -> None:

@@ -96,11 +96,6 @@ def prepare(argv: Sequence[str], env: Env, options: Mapping[str, Option]) -> tup
         errors="replace",
         check=False,
     )
-    if "unknown command" in asked.stderr:
-        raise Error(
-            f"{program} is older than version 0.3; update it, and restart the node",
-            "control.older_node",
-        )
     if not asked.stdout.startswith("{"):
         cause = asked.stderr.strip().removeprefix("populi: ").partition("\n")[0]
         raise Error(f"{cause}; `populi submit --help --all` lists the options", "input.invalid")

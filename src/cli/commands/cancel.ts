@@ -5,7 +5,6 @@ import { addCommand, type Cli } from '../command.ts'
 import { confirmWithUser } from '../confirm.ts'
 import { reportError } from '../errors.ts'
 import { completeTaskIds } from '../help/command-text.ts'
-import { checkNodeSupportsOptions } from '../older-node.ts'
 import { listFileNotices } from '../render/file-notices.ts'
 import { readShownState } from '../render/queue.ts'
 import { formatTaskEndSentence } from '../render/task.ts'
@@ -36,7 +35,6 @@ export function addCancelCommand(cli: Cli, program: Command): void {
       'populi cancel --state queued train',
     ],
     run: async ({ force, yes, ...selection }, ids) => {
-      await checkNodeSupportsOptions(cli, { '--force': force }, '0.3')
       const selected = await selectTasks(cli, selection, ids, 'own')
       if (selected?.length && !yes && !(await confirmCancel(cli, selected))) return
       const cancelOne = (word: string): Promise<number> =>

@@ -2,7 +2,6 @@ import type { Command } from 'commander'
 import { CodedError, type TaskId } from '../../base/index.ts'
 import type { RunRequest } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { checkNodeSupportsRequest } from '../older-node.ts'
 import { throwIfGroupTask } from '../render/task.ts'
 import { addTaskFlags } from '../task-request.ts'
 import { runWithRemoteTerminal } from '../terminal-session.ts'
@@ -23,7 +22,6 @@ export function addExecCommand(cli: Cli, program: Command): void {
     examples: ['populi exec 4711 -- nvidia-smi', 'populi exec -t 4711 -- bash'],
     run: async ({ tty, ...options }, [id = '', ...words]) => {
       const variables = await resolveTaskVariables(cli.io, options)
-      await checkNodeSupportsRequest(cli, variables)
       // Commander keeps `--` in the arguments when a positional argument precedes it.
       const argv = words[0] === '--' ? words.slice(1) : words
       const request = { argv, ...variables, ...(await locateRunningTask(cli, await cli.task(id, 'read'))) }
@@ -50,6 +48,5 @@ export async function locateRunningTask(cli: Cli, id: TaskId): Promise<Pick<RunR
   if (task.state !== 'running')
     throw new CodedError('task.not_running', { taskId: task.taskId, state: task.state })
   throwIfGroupTask(task)
-  // An older node does not report the execution id, so derive it from the task id and the lease id.
-  return { on: task.node, inside: task.execution ?? `${task.taskId}-${task.leaseId ?? 'local'}` }
+  return { on: task.node, inside: task.execution }
 }

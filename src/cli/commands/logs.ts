@@ -4,7 +4,6 @@ import { type LogEvent, type LogRequest, toJson } from '../../node/control/index
 import { refuseConflictingOptions } from '../array-options.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { mentionEarlierResults } from '../earlier-results.ts'
-import { checkNodeSupportsOptions } from '../older-node.ts'
 import { parseAttemptOption, parseTailOption } from '../options.ts'
 import { listFileNotices } from '../render/file-notices.ts'
 import { printSweepLogs } from '../sweep-logs.ts'
@@ -29,7 +28,6 @@ export function addLogsCommand(cli: Cli, program: Command): void {
     examples: ['populi logs -f last', 'populi logs --tail 20 4711'],
     run: async ({ follow = false, tail, attempt, labels, members = labels }, [id = '']) => {
       if (members) refuseConflictingOptions('--members', { '--tail': tail, '--attempt': attempt })
-      await checkNodeSupportsOptions(cli, { '--attempt': attempt, '--members': members }, '0.3')
       const task = await cli.task(id, 'read')
       const request = {
         follow,

@@ -22,7 +22,6 @@ import {
   type SweepRun,
   VERBOSE_OPTION,
 } from '../command.ts'
-import { checkNodeSupportsOptions, throwRetryError } from '../older-node.ts'
 import { listFileNotices, listUploadNotices } from '../render/file-notices.ts'
 import { findWaitingResults, formatDownloadSummary } from '../render/files.ts'
 import { formatKeeperNote } from '../render/task.ts'
@@ -48,11 +47,6 @@ export function addRetryCommand(cli: Cli, program: Command): void {
     ],
     run: async (options, [id = '', ...argv]) => {
       const { failed: onlyFailed = false, force } = options
-      await checkNodeSupportsOptions(
-        cli,
-        { '--force': force, '--env': options.env, '--env-file': options.envFile },
-        '0.3',
-      )
       const named = await cli.task(id, force ? 'end' : 'own')
       const targets = onlyFailed
         ? await listFailures(cli, id, named, options)
@@ -101,8 +95,7 @@ async function retry(
     (members ?? exportedValues) ? { ...NO_CHANGES, ...typed.changes, members, exportedValues } : typed.changes
   const again = await (changes
     ? cli.client.retryChanged(task, { ...request, changes })
-    : cli.client.retry(task, request)
-  ).catch((thrown: unknown) => throwRetryError(cli, task, thrown))
+    : cli.client.retry(task, request))
   await cli.answer(again, ({ taskId }) => `${taskId}\n`)
   const { sent, inside } = again.folder ?? {}
   // The new task exists already, so a failed lookup must not fail the command.
@@ -240,7 +233,6 @@ async function repeatWithSameCode(
     '--with': options.with,
     '--follow-edits': options.followEdits,
   })
-  await checkNodeSupportsOptions(cli, { '--same-code': true }, '0.5')
   const repeat = present(
     cli.features.find((one) => one.repeatWithSameCode)?.repeatWithSameCode,
     'the feature runs',

@@ -236,13 +236,7 @@ export class RunSession {
         // With a terminal, the result is printed later, after the local terminal has been restored.
         return this.options.terminal === undefined ? this.tellResult() : undefined
       case 'input-unused':
-        if (this.options.input?.isUnasked) return
-        return this.cli.notices.print(
-          notice('task.input_unused', {
-            reader: 'the command gets',
-            advice: `${event.node} has an older version of populi`,
-          }),
-        )
+        return
       default:
         return unreachable(event)
     }
@@ -283,17 +277,14 @@ export class RunSession {
       await sent
     } catch (thrown) {
       const error = toCodedError(thrown)
-      // This error means that populi was updated, but the running node is still the old version.
-      const isOldNode = error.code === 'wire.unknown_type'
       // No error is shown for a terminal, because forwarding of keys resumes when the node is back.
-      if (this.options.terminal !== undefined && !isOldNode) return
+      if (this.options.terminal !== undefined) return
       if (this.options.input?.isUnasked) return
-      const why = isOldNode ? 'the running node has an older version: start it again' : error.message
       const hint =
         this.request?.folder !== undefined
           ? `\n  hint: the command may wait for the rest of it; \`populi cancel ${this.task}\` ends it`
           : ''
-      this.remark(`standard input was not passed on: ${printable(why)}${hint}`, 'red', true)
+      this.remark(`standard input was not passed on: ${printable(error.message)}${hint}`, 'red', true)
     }
   }
 

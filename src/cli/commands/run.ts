@@ -3,7 +3,6 @@ import { notice } from '../../base/index.ts'
 import type { RunRequest } from '../../node/control/index.ts'
 import { applyArrayOptions, refuseConflictingOptions } from '../array-options.ts'
 import { addCommand, type Cli, VERBOSE_OPTION } from '../command.ts'
-import { checkNodeSupportsOptions, checkNodeSupportsRequest } from '../older-node.ts'
 import { warnAboutUnreplacedPaths } from '../path-warnings.ts'
 import { applyProjectOptions } from '../project/project-options.ts'
 import { renderExplanation } from '../render/explanation.ts'
@@ -38,7 +37,6 @@ export function addRunCommand(cli: Cli, program: Command): void {
       const request = await applyArrayOptions(cli, options, await buildTypedRequest(cli, options, argv))
       if (request.array !== undefined) {
         refuseConflictingOptions('an array', { '--tty': options.tty, '--interactive': options.interactive })
-        await checkNodeSupportsOptions(cli, { '--array': true }, '0.3')
         if (options.each !== '-' && (await cli.io.hasUnreadInput()))
           await cli.notices.print(
             notice('task.input_unused', {
@@ -47,7 +45,6 @@ export function addRunCommand(cli: Cli, program: Command): void {
             }),
           )
       }
-      await checkNodeSupportsRequest(cli, request)
       if (options.quiet !== true) await warnAboutUnreplacedPaths(cli, request)
       if (options.dryRun === true) return dryRun(cli, request)
       if (options.tty === true) {

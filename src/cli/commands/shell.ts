@@ -2,7 +2,6 @@ import type { Command } from 'commander'
 import { LOGIN_SHELL_SCRIPT, resourcesSchema } from '../../base/index.ts'
 import type { RunRequest } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { checkNodeSupportsRequest } from '../older-node.ts'
 import { applyProjectOptions } from '../project/project-options.ts'
 import { printable } from '../render/text.ts'
 import { addTaskFlags, buildTypedRequest, type TaskFlags } from '../task-request.ts'
@@ -39,7 +38,6 @@ export function addShellCommand(cli: Cli, program: Command): void {
       const argv = all.image === undefined ? LOGIN_SHELL : IMAGE_SHELL
       const whole = await buildTypedRequest(cli, { ...all, on: node ?? all.on }, argv)
       const request = whole.environment ? { ...whole, argv: ['sh', '-c', LOGIN_SHELL_SCRIPT] } : whole
-      await checkNodeSupportsRequest(cli, request)
       if (!cli.json) await printHints(cli, request)
       cli.exitCode = await runWithRemoteTerminal(cli, request)
     },

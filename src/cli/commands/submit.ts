@@ -1,6 +1,5 @@
 import type { Command } from 'commander'
 import {
-  CodedError,
   isEndless,
   isStepWait,
   keepsCopy,
@@ -17,7 +16,6 @@ import { applyArrayOptions } from '../array-options.ts'
 import { addCommand, type Cli, findFeatureNeed, VERBOSE_OPTION } from '../command.ts'
 import { exitCodeOfTask } from '../exit-code.ts'
 import { TransferProgressLine } from '../files-line.ts'
-import { checkNodeSupportsRequest, isOlderNode } from '../older-node.ts'
 import { warnAboutUnreplacedPaths } from '../path-warnings.ts'
 import { applyProjectOptions } from '../project/project-options.ts'
 import { listUploadNotices } from '../render/file-notices.ts'
@@ -115,10 +113,6 @@ export function addRequestCommand(cli: Cli, program: Command): void {
       'Takes the options of `populi submit` and the project file, and prints the socket of the node and the request as JSON. It starts nothing. The Python package uses it. The request contains the values of `--env NAME` and `--env-file`.',
     examples: ['populi request --gpus 1 -- python3 train.py'],
     run: async (options, argv) => {
-      if (await isOlderNode(cli, '0.3')) {
-        const { version } = await cli.client.status()
-        throw new CodedError('control.older_node', { version, options: 'parts of this request' })
-      }
       const request = await buildSubmission(cli, command, options, argv)
       await cli.answer({ socket: await findControlSocket(cli.dataDir), request }, (all) => `${toJson(all)}\n`)
     },
@@ -151,12 +145,11 @@ export function addSubmitCommand(cli: Cli, program: Command): void {
         ...(await buildSubmission(cli, command, options, argv)),
         ...(!cli.json && { awaitsStart: true }),
       }
-      await checkNodeSupportsRequest(cli, request)
       await warnAboutUnreplacedPaths(cli, request)
       const task = await cli.client.submit(request)
       await cli.answer(task, idLine)
       const isUnplaced = task.state === 'failed' && task.node === undefined && task.error !== undefined
-      // A failed placement exits non-zero only if the task reserves cores or memory. Otherwise scripts rely on exit code 0, as in version 0.2.
+      // A failed placement exits non-zero only if the task reserves cores or memory. Otherwise the manual promises exit code 0, and scripts rely on it.
       if (isUnplaced && reservationOf(request.demand?.resources) !== undefined)
         cli.exitCode = exitCodeOfTask(task)
       if (cli.json) return

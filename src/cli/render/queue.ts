@@ -6,8 +6,7 @@ import { printable } from './text.ts'
 /** An array is `queued` until it ends, but reads as running from the start of its first member, unless a hold has stopped it. */
 export function readShownState({ state, array, isHeld }: TaskView): TaskState {
   if (state !== 'queued' || array === undefined) return state
-  // Older nodes do not list how many members run.
-  const { unfinished, running = unfinished, away = 0, completed, failed } = array
+  const { running = 0, away = 0, completed, failed } = array
   return running + away > 0 || (completed + failed > 0 && !isHeld) ? 'running' : state
 }
 

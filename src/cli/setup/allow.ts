@@ -1,5 +1,4 @@
 /** Applies the network flags of `populi up` (`--on`, `--peer-address`) on a machine that is already set up. */
-import { CodedError, isErrorWithCode } from '../../base/index.ts'
 import type { ConfigFlags } from '../../node/config/index.ts'
 import type { PeerAccessView } from '../../node/control/index.ts'
 import type { Cli } from '../command.ts'
@@ -41,7 +40,7 @@ export async function persistNetworkFlags(
 /**
  * Applies `--on` and `--peer-address` to the running node.
  * @returns false if no node is running or other flags were given too.
- * @throws CodedError `input.invalid`, `config.*`, `control.older_node`
+ * @throws CodedError `input.invalid`, `config.*`
  */
 export async function applyPeerAccessToNode(cli: Cli, flags: ConfigFlags): Promise<boolean> {
   const { peerOn, memberAddresses, ...others } = flags
@@ -49,13 +48,7 @@ export async function applyPeerAccessToNode(cli: Cli, flags: ConfigFlags): Promi
   const status = await cli.client.status().catch(() => undefined)
   if (status === undefined) return false
   const request = { on: String(peerOn ?? ''), addresses: String(memberAddresses ?? '') }
-  const allowed = await cli.client.allow(request).catch((thrown: unknown) => {
-    if (!isErrorWithCode(thrown, 'wire.unknown_type')) throw thrown
-    throw new CodedError('control.older_node', {
-      version: status.version,
-      options: '--on and --peer-address',
-    })
-  })
+  const allowed = await cli.client.allow(request)
   // If a script changed nothing, fall through to a normal start: the script expects the "already running" error.
   if (!allowed.isChanged && !cli.io.stdout.isTerminal) return false
   await cli.answer({ event: 'allowed', ...allowed }, () => textOf(status.nodeId, request.on !== '', allowed))

@@ -5,7 +5,7 @@ import { formatLingerAdvice } from '../commands/service.ts'
 import type { LocalMembership } from '../deps.ts'
 import { formatAsRolePhrase, formatExpirySuffix, isPermanentAdmin } from '../render/role.ts'
 import type { InstalledService, ServiceView } from '../service/service-manager.ts'
-import { formatInviteWords, requestInviteWords } from './shown-words.ts'
+import { formatInviteWords } from './shown-words.ts'
 
 const INVITE_TTL_MS = 900_000
 
@@ -69,9 +69,8 @@ export async function buildJoinInstructions(cli: Cli, isInteractive: boolean): P
   if (made === undefined)
     return `To add a machine, run ${formatPopuliCommand(cli, 'invite')} here, and \`populi up\` there.\n`
   const { invite } = made
-  const words = await requestInviteWords(cli, { invite, isNew: true })
-  const isTyped = words?.words !== undefined
-  return isTyped
+  const words = await cli.client.words({ invite, isNew: true })
+  return words.words !== undefined
     ? `On the next machine, run \`populi up\` within 15 minutes and type these three words:\n${formatInviteWords(cli, words)}Instead of the words, you can paste this invite:\n\n${invite}\n\n`
     : `On the next machine, run \`populi up\` within 15 minutes and paste this invite:\n\n${invite}\n\n`
 }

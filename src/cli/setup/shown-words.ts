@@ -1,5 +1,5 @@
 /** Displays an invite's three-word code on the inviting machine. */
-import { isErrorWithCode, LIMITS } from '../../base/index.ts'
+import { LIMITS } from '../../base/index.ts'
 import type { JoinCodeView } from '../../node/control/index.ts'
 import type { Cli } from '../command.ts'
 import { printable } from '../render/text.ts'
@@ -7,19 +7,6 @@ import { duration } from '../render/time.ts'
 
 /** Interval for checking whether the other machine has joined. */
 const POLL_MS = 1000
-
-/** Asks the node for an invite's three-word code; `undefined` if the node is too old to support such codes. */
-export async function requestInviteWords(
-  cli: Cli,
-  request: { readonly invite: string; readonly isNew: boolean },
-): Promise<JoinCodeView | undefined> {
-  try {
-    return await cli.client.words(request)
-  } catch (thrown) {
-    if (isErrorWithCode(thrown, 'wire.unknown_type')) return undefined
-    throw thrown
-  }
-}
 
 /** Shows the words on a line of their own, followed by the address to enter if the other machine cannot discover this one. */
 export function formatInviteWords(cli: Cli, { words = '', addresses }: JoinCodeView): string {
@@ -39,8 +26,8 @@ export function formatInviteWords(cli: Cli, { words = '', addresses }: JoinCodeV
 
 /** Shows an invite's three-word code and waits until a machine joins. Prints the new code if too many wrong guesses replace it. */
 export async function showWordsUntilJoined(cli: Cli, invite: string): Promise<void> {
-  const first = await requestInviteWords(cli, { invite, isNew: true })
-  if (first?.words === undefined) return
+  const first = await cli.client.words({ invite, isNew: true })
+  if (first.words === undefined) return
   const left = duration(Math.round((first.expiresUnixMs - cli.io.now()) / 1000) * 1000)
   await cli.say(`\nOr type these three words there within ${left}:\n${formatInviteWords(cli, first)}`)
   await cli.say('Waiting for that machine. Ctrl-C ends only the waiting.\n')
@@ -50,8 +37,8 @@ export async function showWordsUntilJoined(cli: Cli, invite: string): Promise<vo
     for (let shown = first; ;) {
       const cause = await Promise.race([cli.io.pause(POLL_MS), interrupted.promise])
       if (cause === 'interrupted') return
-      const now = await requestInviteWords(cli, { invite, isNew: false })
-      if (now === undefined || now.ended !== undefined) return await cli.say(now ? endText(now) : '')
+      const now = await cli.client.words({ invite, isNew: false })
+      if (now.ended !== undefined) return await cli.say(endText(now))
       if (now.words !== shown.words)
         await cli.say(
           `Wrong words were tried ${LIMITS.wordsGuessesMax} times. These are valid now:\n${formatInviteWords(cli, now)}`,

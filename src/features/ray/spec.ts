@@ -8,5 +8,4 @@ export const RAY_OPTION: TaskOption = {
   help: 'with `--machines`: start Ray on all of them, and run the command once, on the head',
   field: 'ray',
   entries: ['run', 'submit'],
-  since: '0.3',
 }

@@ -1,6 +1,6 @@
 /** The task options of the core, in the order of `--help`. */
 
-import { LIMITS, MiB, QUEUE_MODES, readStoredName, WORK_TYPES } from '../../base/index.ts'
+import { LIMITS, MiB, QUEUE_MODES, WORK_TYPES } from '../../base/index.ts'
 import { byteSizeKind, decimalKind, durationKind, integerKind } from '../../base/values/index.ts'
 import {
   ARRAY_CONCURRENCY_KIND,
@@ -28,12 +28,6 @@ const BATCH_AND_SHELL = [...BATCH, 'shell'] as const
 const CORES = decimalKind(LIMITS.commandCoresMin, LIMITS.commandCoresMax)
 const WORK_TYPE_NAMES = Object.keys(WORK_TYPES)
 
-const hasSource = (wanted: 'shell' | 'store' | 'file') => (secrets: object) =>
-  Object.entries(secrets).some(
-    ([name, source]) =>
-      wanted === (source === 'shell' ? source : readStoredName(name, source) ? 'store' : 'file'),
-  )
-
 export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
   {
     flag: '--on <node>',
@@ -48,7 +42,6 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     entries: BATCH,
     kind: integerKind(1, LIMITS.groupMachinesMax),
     isDerived: true,
-    since: '0.2',
   },
   {
     flag: '--name <text>',
@@ -65,10 +58,6 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     entries: [...DEFAULT_ENTRIES, 'exec'],
     parse: parseEnvOption,
     isDerived: true,
-    isUsed: hasSource('shell'),
-    usedAs: '--env NAME',
-    since: '0.3',
-    needs: 'secrets',
     tool: { type: 'texts', help: 'environment variables, each as NAME=VALUE' },
   },
   {
@@ -78,9 +67,6 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     entries: [...BATCH_AND_SHELL, 'exec'],
     isList: true,
     isDerived: true,
-    isUsed: hasSource('file'),
-    since: '0.3',
-    needs: 'secrets',
   },
   {
     flag: '--secret <name>',
@@ -90,9 +76,6 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     parse: parseSecrets,
     isList: true,
     isDerived: true,
-    isUsed: hasSource('store'),
-    since: '0.3',
-    needs: 'secrets',
   },
   {
     flag: '--cwd <folder>',
@@ -121,7 +104,6 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     help: `time to save between SIGTERM and SIGKILL when the command has to end (default: ${LIMITS.checkpointGraceMs / 1000}s with --checkpoint, otherwise \`lease.stopGraceMs\` of its node)`,
     field: 'demand.resources.grace',
     kind: durationKind({ minMs: 0, maxMs: LIMITS.taskGraceMsMax }),
-    since: '0.4',
   },
   {
     flag: '--fallback <policy>',
@@ -129,9 +111,6 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     field: 'fallback',
     entries: BATCH,
     choices: ['wait', 'local', 'none'],
-    isUsed: (policy) => policy === 'wait',
-    usedAs: '--fallback wait',
-    since: '0.3',
   },
   {
     flag: '--files',
@@ -139,7 +118,6 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     field: 'folder',
     entries: BATCH_AND_SHELL,
     isDerived: true,
-    since: '0.2',
   },
   {
     flag: '--with <path>',
@@ -157,7 +135,6 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     entries: BATCH_AND_SHELL,
     isList: true,
     isDerived: true,
-    since: '0.3',
   },
   {
     flag: '--checkpoint <folder>',
@@ -186,28 +163,23 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     field: 'folder.isShared',
     entries: BATCH,
     isDerived: true,
-    since: '0.4',
   },
   {
     flag: '--image <name>',
     help: 'run the command in a container of this image, with podman or Docker; a command replaces the entry point of the image, and without one the image starts as with `docker run`',
     field: 'demand.resources.image',
     kind: IMAGE_NAME_KIND,
-    since: '0.3',
-    needs: 'images',
     tool: { type: 'text', help: 'run in a container of this image' },
   },
   {
     flag: '--image-defaults',
     help: 'use the entry point, user and stop signal of the image, and pass the command to that entry point',
     field: 'demand.resources.image_defaults',
-    since: '0.4',
   },
   {
     flag: '--pull',
     help: 'pull the image even if the worker has one of that name',
     field: 'demand.resources.pull',
-    since: '0.4',
   },
   {
     flag: '--mount <name:target>',
@@ -215,7 +187,6 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     field: 'demand.resources.mounts',
     parse: parsePathMounts,
     isList: true,
-    since: '0.4',
   },
   {
     flag: '--gpus <n>',
@@ -229,9 +200,6 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     help: 'kind of the GPUs: nvidia, amd or any; asks for one GPU if --gpus is missing (default: amd if the mesh has no other kind, otherwise nvidia)',
     field: 'demand.resources.gpu_kind',
     parse: parseGpuKind,
-    isUsed: (kind) => kind !== 'nvidia',
-    since: '0.3',
-    needs: 'gpu_kinds',
     tool: { type: 'text', help: 'nvidia, amd or any' },
   },
   {
@@ -247,14 +215,12 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     field: 'demand.resources.gpu_model',
     parse: parseGpuModels,
     isList: true,
-    since: '0.6',
   },
   {
     flag: '--min-compute <version>',
     help: 'lowest compute capability that is accepted, such as 8.0 for bfloat16',
     field: 'demand.resources.min_compute',
     kind: COMPUTE_CAPABILITY_KIND,
-    since: '0.6',
   },
   {
     flag: '--min-driver <version>',
@@ -283,8 +249,6 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     help: 'reserve this many CPU cores, such as 8 or 0.5, and wait until they are free',
     field: 'demand.resources.cores',
     kind: CORES,
-    since: '0.3',
-    needs: 'reservations',
     tool: { type: 'number', help: 'CPU cores to reserve' },
   },
   {
@@ -292,8 +256,6 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     help: 'reserve this much memory, such as 24GiB, and wait until it is free',
     field: 'demand.resources.memory_mib',
     kind: byteSizeKind({ unitBytes: MiB, min: 1, max: LIMITS.commandMemoryMibMax }),
-    since: '0.3',
-    needs: 'reservations',
     tool: { type: 'text', help: 'memory to reserve, such as 8GiB' },
   },
   {
@@ -307,14 +269,12 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     help: 'end the command if its processes together need more memory than this, such as 8GiB; only a node that runs as a service can enforce this option and the next',
     field: 'demand.resources.max_memory_mib',
     kind: byteSizeKind({ unitBytes: MiB, min: LIMITS.commandMemoryMibMin, max: LIMITS.commandMemoryMibMax }),
-    since: '0.2',
   },
   {
     flag: '--max-cores <n>',
     help: 'slow the command down to the CPU time of this many cores, such as 4 or 0.5',
     field: 'demand.resources.max_cores',
     kind: CORES,
-    since: '0.2',
   },
   {
     flag: '--label <label>',
@@ -329,7 +289,6 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     field: 'demand.resources.paths',
     parse: parsePathNames,
     isList: true,
-    since: '0.2',
   },
   {
     flag: '--work-type <type>',
@@ -349,8 +308,6 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     help: `if no GPU is free, tasks with --checkpoint and a lower priority save, and go back into the queue; without --priority, the task has ${LIMITS.taskPriorityUrgent}`,
     field: 'demand.preempts',
     entries: ['run', 'submit', 'shell'],
-    since: '0.7',
-    needs: 'preemption',
   },
   {
     flag: '--session <name>',
@@ -365,7 +322,6 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     field: 'demand.queue',
     entries: ['run', 'submit'],
     choices: QUEUE_MODES,
-    since: '0.2',
   },
   {
     flag: '--no-wait',
@@ -380,7 +336,6 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     entries: ['run', 'submit'],
     parse: parseArrayOption,
     isDerived: true,
-    since: '0.2',
   },
   {
     flag: '--each <file>',
@@ -389,7 +344,6 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     entries: ['run', 'submit'],
     parse: parseEachOption,
     isDerived: true,
-    since: '0.3',
   },
   {
     flag: '--grid <name=values>',
@@ -399,8 +353,6 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     parse: parseGridOption,
     isList: true,
     isDerived: true,
-    since: '0.6',
-    needs: 'grids',
   },
   {
     flag: '--max-args <n>',
@@ -409,8 +361,6 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     entries: ['run', 'submit'],
     kind: integerKind(1, LIMITS.arrayMembersMax),
     isDerived: true,
-    since: '0.5',
-    needs: 'max_args',
   },
   {
     flag: '--everywhere',
@@ -418,7 +368,6 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     field: 'array.machines',
     entries: ['run', 'submit'],
     isDerived: true,
-    since: '0.3',
   },
   {
     flag: '--at-once <n>',
@@ -435,8 +384,6 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     entries: ['run', 'submit'],
     kind: integerKind(1, LIMITS.arrayMembersMax),
     isDerived: true,
-    since: '0.4',
-    needs: 'max_failures',
   },
   {
     flag: '--retries <n>',
@@ -444,7 +391,6 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     field: 'retries',
     entries: ['submit', 'schedule'],
     kind: integerKind(0, LIMITS.retriesMax),
-    since: '0.2',
   },
   {
     flag: '--restart <policy>',
@@ -452,7 +398,6 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     field: 'demand.resources.restart',
     entries: ['submit', 'schedule'],
     choices: ['always', 'never'],
-    since: '0.4',
   },
   {
     flag: '--after <id>',
@@ -463,14 +408,11 @@ export const CORE_TASK_OPTIONS: readonly TaskOption[] = [
     isList: true,
     isDerived: true,
     isDroppedByRetry: true,
-    since: '0.2',
   },
   {
     flag: '--keeper <node>',
     help: 'hand the task to this machine, so that it goes on while this one sleeps; `here` keeps it (default: a laptop chooses one)',
     field: 'keeper',
     entries: ['submit'],
-    isUsed: (keeper) => keeper !== 'here',
-    since: '0.3',
   },
 ]

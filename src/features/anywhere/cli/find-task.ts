@@ -1,16 +1,10 @@
-import { LIMITS, type Notice, notice, type TaskId, toCodedError } from '../../../base/index.ts'
+import { LIMITS, type Notice, notice, type TaskId } from '../../../base/index.ts'
 import { awaitBestEffort, type Cli, type NamedTask, type SweepPart } from '../../../cli/index.ts'
 import { readShownState } from '../../../cli/render/index.ts'
 import { CORE_CALLS, type FoundTask, type TaskUse, type TaskView } from '../../../node/control/index.ts'
 import { formatUnqueriedNodes, nameOfTask, originOfTask } from '../listing.ts'
 import { ANYWHERE_CALLS, isFullTaskId } from '../spec.ts'
 import { readSweep } from '../sweep.ts'
-
-/** Ignores the error from an older node (not restarted since an update), which supports only full task ids. */
-export function ignoreUnknownCallError(thrown: unknown): undefined {
-  if (toCodedError(thrown).code !== 'wire.unknown_type') throw thrown
-  return undefined
-}
 
 /** Resolves a task name, id prefix or `last`. @returns `undefined` if `typed` should be used as a full id. */
 export async function findTask(cli: Cli, typed: string, use: TaskUse): Promise<NamedTask | undefined> {
@@ -20,7 +14,7 @@ export async function findTask(cli: Cli, typed: string, use: TaskUse): Promise<N
   if (typed === '' || (isId && use === 'read' && !isForPerson)) return undefined
   const lookup = cli.clientOf(ANYWHERE_CALLS).findTask({ typed, ends: use === 'end', use })
   // An id needs no lookup, except to learn where it was typed. The command itself reports a task that cannot be found.
-  const found = await lookup.catch(isId ? () => undefined : ignoreUnknownCallError)
+  const found = await (isId ? lookup.catch(() => undefined) : lookup)
   if (found === undefined || (isId && found.task.taskId !== typed)) return undefined
   const { unasked } = found
   const isCancelledMember = use !== 'end' && typed.endsWith(']') && found.task.state === 'cancelled'

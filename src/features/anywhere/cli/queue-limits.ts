@@ -6,9 +6,6 @@ import { type Cli, listNamedParts, reportError, selectTasks, type TaskSelection 
 import { printable } from '../../../cli/render/index.ts'
 import type { LimitsRequest, TaskView } from '../../../node/control/index.ts'
 import { nameOfTask } from '../listing.ts'
-import { ignoreUnknownCallError } from './find-task.ts'
-
-const OLDER = 'this node or the keeper of the task is older than 0.7'
 
 const isUnfinished = ({ endedUnixMs }: TaskView): boolean => endedUnixMs === undefined
 
@@ -32,8 +29,7 @@ export async function changeLimits(
   }
   for (const taskId of ids) {
     try {
-      const task = await cli.client.changeLimits(taskId, request).catch(ignoreUnknownCallError)
-      if (task === undefined) throw new CodedError('task.limit_refused', { taskId, why: OLDER })
+      const task = await cli.client.changeLimits(taskId, request)
       const start = task.array === undefined ? 'its start' : 'the start of each member'
       const changes = [
         ...(timeoutMs === undefined

@@ -1,6 +1,6 @@
 /** The list of `populi queue`. */
 
-import { isListed, LIMITS, notice, quoteForShell, traitsOfView } from '../../../base/index.ts'
+import { isListed, LIMITS, quoteForShell, traitsOfView } from '../../../base/index.ts'
 import { type Cli, readForecast, type TaskSelection } from '../../../cli/index.ts'
 import {
   type Column,
@@ -90,7 +90,6 @@ export async function listQueue(cli: Cli, selection: TaskSelection, words: reado
     if (rows.length > 0) return renderRows(cli, rows, self)
     return isWhole ? 'No task waits.\n' : `No task from ${from ?? 'this machine'} waits.\n`
   })
-  await warnOfSeveralQueues(cli, tasks)
 }
 
 async function listMeshTasks(cli: Cli, words: readonly string[]): Promise<readonly TaskView[]> {
@@ -168,11 +167,4 @@ function renderRows(cli: Cli, rows: readonly Row[], self: string): string {
     cli.display,
   )
   return `${table}${notes.map((line, at) => `${at === 0 ? '\n' : ''}${printable(line)}\n`).join('')}`
-}
-
-export async function warnOfSeveralQueues(cli: Cli, waiting: readonly TaskView[]): Promise<void> {
-  const keepers = [...new Set(waiting.flatMap(({ submitter }) => submitter ?? []))]
-  if (keepers.length < 2) return
-  const isOld = (await cli.client.nodes()).some(({ version = '' }) => /^0\.[1-5]\./.test(version))
-  if (isOld) await cli.notices.print(notice('queue.several', { keepers: keepers.join(' and ') }))
 }

@@ -15,10 +15,8 @@ import {
 import { formatQueueStatus, printable } from '../../../cli/render/index.ts'
 import type { SteerRequest, TaskView } from '../../../node/control/index.ts'
 import { nameOfTask } from '../listing.ts'
-import { ignoreUnknownCallError } from './find-task.ts'
 import { changeLimits } from './queue-limits.ts'
-import { isWaiting, listQueue, sortInQueueOrder, WAITING_STATES, warnOfSeveralQueues } from './queue-list.ts'
-import { collectTasks } from './tasks.ts'
+import { isWaiting, listQueue, sortInQueueOrder } from './queue-list.ts'
 
 interface QueueOptions extends TaskSelection {
   readonly next?: boolean
@@ -120,7 +118,7 @@ async function steerAll(
   const passed = new Set<TaskId>()
   const change = async ({ taskId }: TaskView, asked: SteerRequest): Promise<TaskView | undefined> => {
     try {
-      return passed.has(taskId) ? undefined : await steer(cli, taskId, asked)
+      return passed.has(taskId) ? undefined : await cli.client.steer(taskId, asked)
     } catch (thrown) {
       passed.add(taskId)
       // A task that has started meanwhile needs no release.
@@ -140,18 +138,4 @@ async function steerAll(
         () => `Task ${task.taskId} ${printable(`(${nameOfTask(task)}) ${formatQueueStatus(changed)}`)}.\n`,
       )
   }
-  if (request.priority === undefined) return
-  // Only an admin may list the mesh, and only an admin has keepers.
-  const page = await collectTasks(cli, { mesh: true, states: WAITING_STATES }, LIMITS.taskPageMax).catch(
-    () => undefined,
-  )
-  await warnOfSeveralQueues(cli, page?.tasks ?? [])
-}
-
-async function steer(cli: Cli, taskId: TaskId, request: SteerRequest): Promise<TaskView> {
-  const changed = await cli.client.steer(taskId, request).catch(ignoreUnknownCallError)
-  // A node before version 0.7 drops the field.
-  if (changed === undefined || (request.preempts && isWaiting(changed) && !changed.preempts))
-    throw new CodedError('task.queue_outdated', { taskId })
-  return changed
 }

@@ -3,7 +3,6 @@ import { kindOfView, LIMITS, quoteForShell, TASK_STATES, traitsOfView, unixMs } 
 import {
   addCommand,
   type Cli,
-  checkNodeSupportsOptions,
   choiceOptionParser,
   integerOptionParser,
   listNamedParts,
@@ -36,7 +35,6 @@ import type {
 } from '../../../node/control/index.ts'
 import { compareTasksNewestFirst, nameWithValues, selectTaskPage } from '../listing.ts'
 import { ANYWHERE_CALLS } from '../spec.ts'
-import { ignoreUnknownCallError } from './find-task.ts'
 
 /** The default number of ended tasks to list, chosen to fit on a screen. */
 const ENDED_LISTED = 20
@@ -154,7 +152,6 @@ export async function buildTaskQuery(
   use: TaskUse,
 ): Promise<Query> {
   const { mesh, since, on: node, members, before } = options
-  await checkNodeSupportsOptions(cli, { '--mesh': mesh, '--members': members }, '0.3')
   const array = members === undefined ? undefined : await cli.client.task(await cli.task(members, use))
   const parts = members && array?.array ? await listNamedParts(cli, members, array.taskId) : []
   const cursor = before === undefined ? undefined : await cli.client.task(await cli.task(before, use))
@@ -186,10 +183,7 @@ export async function collectTasks(cli: Cli, { among, ...query }: Query, limit: 
       before: all.next,
       limit: Math.min(limit - all.tasks.length, LIMITS.taskPageMax),
     }
-    const page = (await cli.clientOf(ANYWHERE_CALLS).searchTasks(asked).catch(ignoreUnknownCallError)) ?? {
-      ...selectTaskPage(await cli.client.tasks(), asked),
-      unasked: [],
-    }
+    const page = await cli.clientOf(ANYWHERE_CALLS).searchTasks(asked)
     all = { ...page, tasks: all.tasks.concat(page.tasks), unasked: all.unasked.concat(page.unasked) }
   } while (all.next !== undefined && all.tasks.length < limit)
   return all

@@ -27,13 +27,7 @@ import {
 import { type Host, sleep } from '../../../node/index.ts'
 import { jsonBodyCodec, peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
-import {
-  abridgeTaskView,
-  isKindShown,
-  mergeTaskPages,
-  rankTaskSource,
-  type TaskPageSlice,
-} from '../listing.ts'
+import { abridgeTaskView, mergeTaskPages, rankTaskSource, type TaskPageSlice } from '../listing.ts'
 import type { LocalTaskLookup } from './known-tasks.ts'
 
 const LIST = peerRequest('tasks.list', {
@@ -125,9 +119,7 @@ export class MeshTaskLookup {
       next,
       tasks: tasks
         .map((task) => ({ ...task, submitter: task.submitter ?? from }))
-        .filter((task) => !(mayLagBehindSubmitter(task) && pages.has(task.submitter)))
-        // Nodes before version 0.6 list all kinds.
-        .filter((task) => isKindShown(task, query)),
+        .filter((task) => !(mayLagBehindSubmitter(task) && pages.has(task.submitter))),
     }))
     return { ...mergeTaskPages(told, query.limit), unasked: [...unasked, ...hidden] }
   }
@@ -187,14 +179,13 @@ export class MeshTaskLookup {
   }
 
   private async askAll(ask: (member: MemberView) => Promise<void>): Promise<readonly UnqueriedNode[]> {
-    const { membership, orders, features } = this.host.node
+    const { membership, orders } = this.host.node
     const whyNot = async (member: MemberView): Promise<string | undefined> => {
-      const { peer, status, record } = member
+      const { peer, status } = member
       if (!membership.isReachable(peer) || status === 'dead') {
         if (status !== 'alive') this.noteUnanswered(peer)
         return 'it is out of reach'
       }
-      if (features.lacks(peer, 'shared_tasks')) return `populi ${record?.version} there needs an update`
       return ask(member).then(
         () => undefined,
         (thrown: unknown) => {

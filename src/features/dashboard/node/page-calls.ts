@@ -245,10 +245,7 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<DashboardApi[C
   },
   steer: async (asked) => {
     const { taskId: id, ...change } = readInput(asked, steerSchema)
-    const { priority, preempts } = await allowed(asked, 'steer').steer(taskId(id), change)
-    // A keeper before version 0.7 drops the field. Only a task that still waits has a priority.
-    if (change.preempts && priority !== undefined && !preempts)
-      throw new CodedError('task.queue_outdated', { taskId: id })
+    await allowed(asked, 'steer').steer(taskId(id), change)
     return {}
   },
   drain: async (asked) => {

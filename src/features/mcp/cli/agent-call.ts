@@ -1,9 +1,7 @@
 /** The context of one MCP tool call: the calling agent, its permissions, and its connection to the node. */
 
-import { CodedError, toCodedError } from '../../../base/index.ts'
 import { Cli, type CliIo } from '../../../cli/index.ts'
 import { optionName } from '../../../node/task-options/index.ts'
-import { ANYWHERE_CALLS } from '../../anywhere/spec.ts'
 import { rewriteCliHintsAsTools } from '../core/hints.ts'
 import { truncateAgentText } from '../core/results.ts'
 import type { AgentRights } from '../core/rights.ts'
@@ -17,8 +15,6 @@ export interface AgentCall {
   readonly signal: AbortSignal
   /** When the tool call started, as a `performance.now()` value. */
   readonly begunMs: number
-  /** Runs `work` after all work that earlier tool calls have queued with this method. */
-  inTurn<Result>(work: () => Promise<Result>): Promise<Result>
 }
 
 /** A copy of `cli` that has another current folder, and collects its messages instead of printing them. */
@@ -30,16 +26,6 @@ export function createCapturingCli(cli: Cli, cwd: string, deps = cli.deps, notic
   // Uses a prototype, because spreading would invoke the getters that read the process state.
   const io: CliIo = Object.create(cli.io, { cwd: { value: cwd }, stdout: sink, stderr: sink })
   return Object.assign(new Cli(io, deps, cli.features), { dataDir: cli.dataDir, profile: cli.profile })
-}
-
-/** Rejects a node older than 0.3. Probes with a call added in 0.3, because `status` takes seconds without a leader. @throws CodedError */
-export async function refuseOldNode(cli: Cli): Promise<void> {
-  try {
-    await cli.clientOf(ANYWHERE_CALLS).searchTasks({ limit: 1 })
-  } catch (thrown) {
-    if (toCodedError(thrown).code !== 'wire.unknown_type') throw thrown
-    throw new CodedError('agent.older_node', { version: (await cli.client.status()).version })
-  }
 }
 
 /** Awaits `work`. @returns `undefined` if `signal` aborts first; `work` itself is not cancelled. */

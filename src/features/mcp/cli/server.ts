@@ -11,7 +11,6 @@ import { StdioServerTransport, serveStdio } from '@modelcontextprotocol/server/s
 import { CodedError, checkLimit, LIMITS, quoteForShell, toCodedError } from '../../../base/index.ts'
 import { type Cli, type CliDeps, type DataDirOptions, resolveDataDirOptions } from '../../../cli/index.ts'
 import { sanitizeAgentName } from '../../../node/control/index.ts'
-import { SerialQueue } from '../../../os/index.ts'
 import { buildToolJsonSchema } from '../core/arguments.ts'
 import { truncateAgentText } from '../core/results.ts'
 import type { AgentRights } from '../core/rights.ts'
@@ -19,7 +18,6 @@ import {
   type AgentCall,
   createCapturingCli,
   formatForAgent,
-  refuseOldNode,
   unlessAborted,
   withCallTimeout,
 } from './agent-call.ts'
@@ -95,7 +93,6 @@ class ToolCalls {
   private readonly rights: AgentRights
   /** The tool calls in flight. Each stays until the node has answered, even if the call has timed out. */
   private readonly running = new Set<Promise<unknown>>()
-  private readonly turns = new SerialQueue()
 
   constructor(cli: Cli, mesh: DataDirOptions, rights: AgentRights) {
     this.cli = cli
@@ -114,7 +111,7 @@ class ToolCalls {
     const told: string[] = []
     const cli = createCapturingCli(this.cli, this.rights.root, { ...deps, connect }, told)
     const listNotes = (): string[] => told.map((line) => formatForAgent(cli, line))
-    const call = { cli, agent, signal, rights: this.rights, begunMs: performance.now(), inTurn: this.inTurn }
+    const call = { cli, agent, signal, rights: this.rights, begunMs: performance.now() }
     try {
       Object.assign(cli, resolveDataDirOptions(this.mesh, cli.io))
       const result = await withCallTimeout(call, LIMITS.agentCallMsMax, () => this.start(tool, call, given))
@@ -136,13 +133,9 @@ class ToolCalls {
 
   private start(tool: Tool, call: AgentCall, given: Given): Promise<object> {
     checkLimit('the number of simultaneous calls', this.running.size + 1, LIMITS.agentCallsMax)
-    const work = refuseOldNode(call.cli).then(() => tool.run(call, given))
+    const work = tool.run(call, given)
     this.running.add(work)
     return work.finally(() => this.running.delete(work))
-  }
-
-  private readonly inTurn: AgentCall['inTurn'] = (work) => {
-    return this.turns.run(work)
   }
 }
 

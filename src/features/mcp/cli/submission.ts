@@ -31,13 +31,7 @@ import {
   lenientStringListSchema,
   lenientStringSchema,
 } from '../core/arguments.ts'
-import {
-  buildAgentSessionName,
-  countRequestedGpus,
-  isAgentTask,
-  isInside,
-  resolveAllowedMachine,
-} from '../core/rights.ts'
+import { buildAgentSessionName, isInside, resolveAllowedMachine } from '../core/rights.ts'
 import { type AgentCall, createCapturingCli, formatForAgent } from './agent-call.ts'
 
 export const TASK_TOOL_ARGUMENTS = {
@@ -87,33 +81,12 @@ export async function submitAgentTask(
   const request = await requestFor(call, work, notes)
   const { maxGpus: max } = call.rights
   const sessionGpus = max === undefined ? undefined : { prefix: buildAgentSessionName(''), max }
-  const asked = countRequestedGpus(request.demand)
-  const send = (): ReturnType<Cli['client']['submit']> => {
-    if (call.signal.aborted) throw new CodedError('operation.cancelled', { what: 'the call' })
-    return call.cli.client.submit({ ...request, sessionGpus })
-  }
-  const task = await (max === undefined || asked === 0
-    ? send()
-    : call.inTurn(async () => {
-        const used = await gpusOfAgents(call.cli)
-        if (used + asked > max) throw new CodedError('agent.too_many_gpus', { max, used, asked })
-        return send()
-      }))
+  if (call.signal.aborted) throw new CodedError('operation.cancelled', { what: 'the call' })
+  const task = await call.cli.client.submit({ ...request, sessionGpus })
   const { sent } = task.folder ?? {}
   if (sent !== undefined)
     notes.push(formatUploadSummary(sent, request.folder?.inside), ...(sent.warnings ?? []))
   return { id: task.taskId, notes: notes.map((notice) => formatForAgent(call.cli, notice)) }
-}
-
-/** Counts the GPUs of unfinished agent tasks. Needed only for a node of version 0.3, which ignores `sessionGpus`. */
-async function gpusOfAgents({ client }: Cli): Promise<number> {
-  let sum = 0
-  for (const { taskId, endedUnixMs, partOf } of await client.tasks()) {
-    if (endedUnixMs !== undefined || partOf !== undefined) continue
-    const { demand } = await client.task(taskId)
-    if (isAgentTask(demand)) sum += countRequestedGpus(demand)
-  }
-  return sum
 }
 
 async function requestFor(call: AgentCall, work: Work, notes: string[]): Promise<RunRequest> {

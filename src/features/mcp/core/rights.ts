@@ -1,5 +1,5 @@
 /** The permissions of an agent. */
-import { CodedError, type Demand, resourcesSchema } from '../../../base/index.ts'
+import { CodedError, type Demand } from '../../../base/index.ts'
 
 export interface AgentRights {
   /** The folder from which the agent may upload, with symlinks resolved. */
@@ -16,9 +16,6 @@ const SESSION_PREFIX = 'agent:'
 export const buildAgentSessionName = (agent: string): string => `${SESSION_PREFIX}${agent}`
 
 export const isAgentTask = ({ session = '' }: Demand): boolean => session.startsWith(SESSION_PREFIX)
-
-export const countRequestedGpus = ({ resources = {} }: Demand = {}): number =>
-  resourcesSchema.parse(resources).gpus ?? 0
 
 /** Whether `path` is `folder` or lies inside it. Both must be absolute, with symbolic links resolved. */
 export const isInside = (folder: string, path: string): boolean =>

@@ -1,4 +1,4 @@
-/** The shell script that a connection runs on its host. It comes from the client, so it also works on older workers. */
+/** The shell script that a connection runs on its host. */
 
 import { LOGIN_SHELL_SCRIPT, quoteForShell } from '../../../base/index.ts'
 
