@@ -20,6 +20,7 @@ import { keepersFeature } from './keepers/index.ts'
 import { legacyFeature } from './legacy/index.ts'
 import { mcpFeature } from './mcp/index.ts'
 import { metricsFeature } from './metrics/index.ts'
+import { migrationsFeature } from './migrations/index.ts'
 import { modelsFeature } from './models/index.ts'
 import { otelFeature } from './otel/index.ts'
 import { overviewFeature } from './overview/index.ts'
@@ -65,6 +66,7 @@ export const FEATURES = [
   guestsFeature,
   mcpFeature,
   rayFeature,
+  migrationsFeature,
 ] as const satisfies readonly Feature[]
 
 type Both<Each> = (Each extends unknown ? (one: Each) => void : never) extends (all: infer All) => void

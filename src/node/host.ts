@@ -12,7 +12,7 @@ import type { CoreControlHandlers } from './local/local-control.ts'
 import type { PeerAddressDiscovery } from './members/address-discovery.ts'
 import type { Hooks } from './mesh/hooks.ts'
 import type { MeshNode } from './mesh/mesh-node.ts'
-import type { OpenNodeResources } from './open-node.ts'
+import type { MigrationContext, OpenNodeResources } from './open-node.ts'
 import type { PeerAccessContext } from './policy/access-rules.ts'
 import type { AllowedNetworks } from './policy/networks.ts'
 import type { SwitchControl } from './policy/switch-control.ts'
@@ -61,6 +61,8 @@ export interface NodeFeature<Of extends Calls = Calls, Service = unknown>
   load(): Promise<{
     create(host: Host): FeatureParts<NoInfer<Of>, Service> | Promise<FeatureParts<NoInfer<Of>, Service>>
   }>
+  /** Brings a data directory to today's format. It is called only for one that has another, before any feature is loaded. */
+  migrate?(context: MigrationContext): Promise<void>
 }
 
 /** Collects the dependencies that a feature needs to serve requests from other machines and check their access. */

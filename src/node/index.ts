@@ -80,7 +80,7 @@ export { type GuestSandboxPolicy, HookSet, type Hooks, type TaskLoopback } from 
 export type { MeshNodeInit } from './mesh/mesh-node.ts'
 export { MeshNode } from './mesh/mesh-node.ts'
 export { applyMeshSwitch } from './networking.ts'
-export type { OpenNodeResources } from './open-node.ts'
+export type { MigrationContext, OpenNodeResources } from './open-node.ts'
 export { Rpc } from './peers/rpc.ts'
 export { ClockSkewTracker } from './peers/wall-clocks.ts'
 export { READ_CLOCK } from './peers/worker-clocks.ts'

@@ -3,10 +3,18 @@
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import type { RosterEntry } from '../authority/index.ts'
-import { type Clock, CodedError, type Logger, type NodeId, Random, SystemClock } from '../base/index.ts'
+import {
+  assert,
+  type Clock,
+  CodedError,
+  type Logger,
+  type NodeId,
+  Random,
+  SystemClock,
+} from '../base/index.ts'
 import type { SettingsContributor } from '../base/values/index.ts'
 import { releaseDiskReserveIfFull } from '../os/index.ts'
-import { type MetaStore, type NodeStores, openStores } from '../store/index.ts'
+import { DATA_FORMAT, type MetaStore, type NodeStores, openStores } from '../store/index.ts'
 import { createLogger } from '../telemetry/index.ts'
 import { AuditRecorder } from './audit/audit.ts'
 import { type FullNodeConfig, warnAboutUnusedVariables } from './config/index.ts'
@@ -49,11 +57,21 @@ export interface OpenNodeResources {
   readonly fatal: (error: CodedError) => void
 }
 
+/** What a migration works on. Its stores hold the lock of the data directory, and nothing else has read them. */
+export type MigrationContext = Pick<
+  OpenNodeResources,
+  'dataDir' | 'config' | 'clock' | 'logger' | 'identity' | 'stores'
+>
+
+interface Migrator {
+  migrate?(context: MigrationContext): Promise<void>
+}
+
 /** @param givenLogger replaces the default logger. @throws CodedError `store.absent`, `store.in_use`, `store.corrupt`, … */
 export async function openNode(
   dataDir: string,
   config: FullNodeConfig,
-  features: readonly SettingsContributor[],
+  features: readonly (SettingsContributor & Migrator)[],
   lifecycle: Lifecycle,
   givenLogger: Logger | undefined,
 ): Promise<OpenNodeResources> {
@@ -63,11 +81,7 @@ export async function openNode(
   const logger = givenLogger?.child(ofNode) ?? createLogger({ level: config.logLevel, base: ofNode })
   warnAboutUnusedVariables(process.env, logger, features)
   releaseDiskReserveIfFull(join(dataDir, 'files'))
-  const stores = await openStores(storePath(dataDir), {
-    create: false,
-    onProblem: (error) => logger.warn({ err: error }, 'the output of tasks cannot be kept on disk'),
-    onFull: (error) => logger.error({ err: error }, 'the disk is full, and the node waits for free space'),
-  })
+  const stores = await openCurrentStores({ dataDir, config, clock, logger, identity }, features)
   lifecycle.onStop(() => stores.close())
   const watch = new DataDirWatch(dataDir)
   const events = await EventLog.open(eventsPath(dataDir), { clock, logger })
@@ -121,6 +135,34 @@ export async function openNode(
     traits: new MachineTraitStore(stores.meta, registry, logger),
     fatal,
   }
+}
+
+/** Opens the stores, and migrates the data directory first if it is not of today's format. */
+async function openCurrentStores(
+  node: Omit<MigrationContext, 'stores'>,
+  features: readonly Migrator[],
+): Promise<NodeStores> {
+  const { dataDir, logger } = node
+  const open = (): Promise<NodeStores> =>
+    openStores(storePath(dataDir), {
+      create: false,
+      onProblem: (error) => logger.warn({ err: error }, 'the output of tasks cannot be kept on disk'),
+      onFull: (error) => logger.error({ err: error }, 'the disk is full, and the node waits for free space'),
+    })
+  const found = await open()
+  if (found.format === DATA_FORMAT) return found
+  try {
+    for (const feature of features) await feature.migrate?.({ ...node, stores: found })
+  } finally {
+    await found.close()
+  }
+  // The stores cache what they have read, so the node gets fresh ones.
+  const migrated = await open()
+  assert(
+    migrated.format === DATA_FORMAT,
+    'a node with data of an earlier format has a feature that migrates it',
+  )
+  return migrated
 }
 
 function createRegistry(identity: Identity, meta: MetaStore, logger: Logger): MemberRegistry {

@@ -9,7 +9,7 @@
  * the database shows how many there should be.
  *
  * The ledger is written with every batch, so it is stored as one flat list of numbers: `batch`, then count and digest
- * of each section in the order of `SECTIONS`. Format 1 stored maps and had fewer sections.
+ * of each section in the order of `SECTIONS`.
  */
 import { z } from 'zod'
 import { encode } from '../base/index.ts'
@@ -34,10 +34,6 @@ export const EMPTY_FINGERPRINT: Fingerprint = { count: 0, digest: 0 }
 
 const number = z.int().nonnegative()
 const ledgerSchema = z.array(number).length(1 + 2 * SECTIONS.length)
-const firstFormatSchema = z.strictObject({
-  batch: number,
-  sections: z.partialRecord(z.enum(SECTIONS), z.strictObject({ count: number, digest: number })),
-})
 
 export function emptyIntegrityLedger(): IntegrityLedger {
   return { batch: 0, sections: sectionsFrom(() => EMPTY_FINGERPRINT) }
@@ -50,18 +46,9 @@ export function encodeIntegrityLedger({ batch, sections }: IntegrityLedger): Enc
 }
 
 /** @throws CodedError `store.corrupt` */
-export function decodeIntegrityLedger(
-  path: string,
-  key: Uint8Array,
-  value: Uint8Array,
-  format: number,
-): IntegrityLedger {
+export function decodeIntegrityLedger(path: string, key: Uint8Array, value: Uint8Array): IntegrityLedger {
   const what = 'the ledger'
   const { payload } = decodeCheckedRecord(path, what, key, value)
-  if (format === 1) {
-    const { batch, sections } = decodePayload(path, what, firstFormatSchema, payload)
-    return { batch, sections: sectionsFrom((section) => sections[section] ?? EMPTY_FINGERPRINT) }
-  }
   const [batch = 0, ...numbers] = decodePayload(path, what, ledgerSchema, payload)
   const at = (place: number) => numbers[place] ?? 0
   const sections = sectionsFrom((_, place) => ({ count: at(2 * place), digest: at(2 * place + 1) }))

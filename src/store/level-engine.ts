@@ -12,6 +12,7 @@ import { isMacos, SerialQueue, syncPath } from '../os/index.ts'
 import type { DiskBudget } from './disk-budget.ts'
 import type { Operation, StorageEngine, StoreRecordVisitor } from './engine.ts'
 import { readErrorMessage, writeFailedError } from './file-errors.ts'
+import { checkFormatFile } from './format.ts'
 import { translateLevelOpenError } from './level-errors.ts'
 import { hasDatabase, readLevelFolder } from './level-folder.ts'
 import { type HighWaterMarkFile, highWaterMarkPath, openHighWaterMarkFile } from './mark-file.ts'
@@ -173,9 +174,11 @@ async function openLevel(
 
 /**
  * Throws if another process has the database open, since a folder that is being written looks corrupt. Opens it with `errorIfExists`,
- * which always fails and changes nothing. LevelDB takes its lock first, so the error shows whether the lock was free.
+ * which always fails and changes no data. LevelDB takes its lock first, so the error shows whether the lock was free.
  */
 export async function requireDatabaseUnlocked(path: string): Promise<void> {
+  // Even this attempt replaces LevelDB's log of messages.
+  checkFormatFile(path)
   try {
     await new Level(path, { createIfMissing: false, errorIfExists: true }).open()
   } catch (thrown) {

@@ -10,8 +10,8 @@ import type { JournalStore, OutputLogs } from '../task/index.ts'
 import { BatchWriter, combineStoreChanges } from './batch-writer.ts'
 import { DiskBudget } from './disk-budget.ts'
 import type { StorageEngine } from './engine.ts'
+import { checkFormatFile, DATA_FORMAT, writeFormatFile } from './format.ts'
 import { Journal } from './journal.ts'
-import type { IntegrityLedger } from './ledger.ts'
 import { openLevelEngine } from './level-engine.ts'
 import { type ListableMetaStore, MetaRecords } from './meta.ts'
 import { type OutputFiles, OutputFolder } from './output-files.ts'
@@ -21,10 +21,14 @@ import { corruptStoreError } from './record.ts'
 import { RecordSet } from './record-set.ts'
 import { RejoinMarker, type RejoinReason } from './rejoin-marker.ts'
 import { StateRecords } from './state-records.ts'
-import { checkHighWaterMark, migrateStoreFormat, readStoreHead, writeStoreHead } from './store-head.ts'
+import { checkHighWaterMark, putFormat, readStoreHead, type StoreHead, writeStoreHead } from './store-head.ts'
 
 /** All data that one node keeps. */
 export interface NodeStores {
+  /** The format at the time of opening. Below `DATA_FORMAT`, the records have not been migrated yet. */
+  readonly format: number
+  /** Resolves when the number and all changes before it are on the disk. @throws CodedError `store.write_failed` */
+  setFormat(format: number): Promise<void>
   readonly log: LogStore
   readonly state: StateStore
   readonly submitterJournal: JournalStore
@@ -99,8 +103,15 @@ interface Opened {
  * `store.write_failed`
  */
 export async function openStores(path: string, options: OpenOptions): Promise<NodeStores> {
+  const formatInFile = checkFormatFile(path)
   const { space, outputs } = await openOutputs(path, options)
   const { stores } = await openStoresOnEngine(await openLevelEngine(path, options.create, space), options)
+  try {
+    if (stores.format === DATA_FORMAT && formatInFile !== DATA_FORMAT) writeFormatFile(path)
+  } catch (thrown) {
+    await stores.close()
+    throw thrown
+  }
   return { ...addOutputLogsToStores(stores, outputs), isDiskFull: () => space.isFull() }
 }
 
@@ -142,9 +153,8 @@ export async function openStoresOnEngine(engine: StorageEngine, options: OpenOpt
     const head = await readStoreHead(engine)
     if (head === undefined) return await assemble(engine, await begin(engine, options))
     checkHighWaterMark(engine.path, head, engine.mark.found)
-    const opened = await assemble(engine, head.ledger)
+    const opened = await assemble(engine, head)
     await engine.mark.start(head.ledger.batch)
-    await migrateStoreFormat(opened.writer, head)
     return opened
   } catch (thrown) {
     await engine.close()
@@ -153,12 +163,12 @@ export async function openStoresOnEngine(engine: StorageEngine, options: OpenOpt
 }
 
 /** Initialises an empty database. @throws CodedError `store.corrupt` if `create` is false, or the high-water mark shows earlier writes. */
-async function begin(engine: StorageEngine, { create }: OpenOptions): Promise<IntegrityLedger> {
+async function begin(engine: StorageEngine, { create }: OpenOptions): Promise<StoreHead> {
   if (!create || (engine.mark.found ?? 0) > 0) throw corruptStoreError(engine.path, 'all records are missing')
   return await writeStoreHead(engine)
 }
 
-async function assemble(engine: StorageEngine, ledger: IntegrityLedger): Promise<Opened> {
+async function assemble(engine: StorageEngine, { format, ledger }: StoreHead): Promise<Opened> {
   const writer = new BatchWriter(engine, ledger)
   const marker = await RejoinMarker.open(engine, ledger)
   const submitted = await RecordSet.open(engine, 'submitterJournal', ledger)
@@ -173,6 +183,8 @@ async function assemble(engine: StorageEngine, ledger: IntegrityLedger): Promise
     isBarred,
   })
   const stores: Opened['stores'] = {
+    format,
+    setFormat: (next) => writer.write({ operations: [putFormat(next)], accept: () => ({}) }),
     log,
     state,
     submitterJournal: new Journal(writer, submitted),

@@ -15,6 +15,7 @@ import { syncPath } from '../os/index.ts'
 import type { JournalStore } from '../task/index.ts'
 import type { StorageEngine } from './engine.ts'
 import { writeFailedError } from './file-errors.ts'
+import { checkFormatFile, OLDEST_DATA_FORMAT } from './format.ts'
 import { openLevelEngine, requireDatabaseUnlocked } from './level-engine.ts'
 import { removeStores } from './level-folder.ts'
 import { OfflineLevelDbReader } from './level-snapshot.ts'
@@ -34,6 +35,8 @@ export interface RebuildReport {
 
 /** The initial contents of a rebuilt store. */
 interface Kept {
+  /** The format of the records, if it is not today's. */
+  readonly format?: number
   readonly meta: ReadonlyMap<string, Uint8Array>
   readonly submitterJournal: ReadonlyMap<string, Uint8Array>
   readonly workerJournal: ReadonlyMap<string, Uint8Array>
@@ -44,7 +47,7 @@ const CHUNK_RECORDS = 256
 
 /**
  * Replaces the store in the folder `path`, which no process may have open, by a new one.
- * @throws CodedError `store.in_use`, `store.write_failed`
+ * @throws CodedError `store.in_use`, `store.version`, `store.write_failed`
  */
 export async function rebuildForRejoin(path: string): Promise<RebuildReport> {
   const fresh = `${path}.rebuilt`
@@ -68,10 +71,13 @@ async function salvage(path: string, lost: string[]): Promise<Kept> {
   else lost.push('the database is missing')
   const onDamage = (damage: CodedError) => lost.push(damage.message)
   const snapshot = await OfflineLevelDbReader.read(path, onDamage)
-  const head = await tryReadStoreHead(snapshot, undefined, () => undefined)
+  const head = await tryReadStoreHead(snapshot, undefined, (error) => {
+    if (error.code === 'store.version') throw error
+  })
   if (head === undefined) lost.push('the ledger cannot be read: nobody can say whether more is missing')
   const kept = (section: NamedSection) => readIntactRecords(snapshot, section, head, onDamage)
   return {
+    format: head?.format ?? checkFormatFile(path) ?? OLDEST_DATA_FORMAT,
     meta: await kept('meta'),
     submitterJournal: await kept('submitterJournal'),
     workerJournal: await kept('workerJournal'),
@@ -81,10 +87,11 @@ async function salvage(path: string, lost: string[]): Promise<Kept> {
 /** Fills an empty engine with the salvaged records. */
 export async function writeSalvagedRecords(
   engine: StorageEngine,
-  { meta, submitterJournal, workerJournal }: Kept,
+  { format, meta, submitterJournal, workerJournal }: Kept,
 ): Promise<void> {
   const { stores, writer, marker } = await openStoresOnEngine(engine, { create: true })
   try {
+    if (format !== undefined) await stores.setFormat(format)
     await writer.write(marker.set('lost'))
     for (const [key, value] of meta) await stores.meta.put(key, value)
     await fill(stores.submitterJournal, submitterJournal)

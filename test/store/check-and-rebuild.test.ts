@@ -64,7 +64,7 @@ describe('a check', () => {
     const report = await checkStores(database)
     expect(report).toMatchObject({
       path: database,
-      format: 2,
+      format: 4,
       log: { baseIndex: 75, baseTerm: 1, entries: 25, lastIndex: 100, term: 1, commitIndex: 99 },
       appliedIndex: 100,
       records: { state: 7, submitterJournal: 5, meta: 1 },

@@ -198,11 +198,11 @@ describe('a record that LevelDB considers sound', () => {
   })
 
   test('of a newer format is reported as such, not as damage', async () => {
-    const { key, value } = encodeCheckedRecord(Uint8Array.of(0x01), encode({ format: 3 }))
+    const { key, value } = encodeCheckedRecord(Uint8Array.of(0x01), encode({ format: 5 }))
     await rewrite(key, value)
     expect(await reading(work)).toMatchObject({
       code: 'store.version',
-      message: `${database} has format 3, but this version of populi reads formats up to 2`,
+      message: `${database} has format 5, but this version of populi reads formats up to 4`,
     })
   })
 })

@@ -139,7 +139,7 @@ async function logOfEntries(count: number): Promise<MemoryDisk> {
     disk.records.set(Buffer.from(key).toString('latin1'), new Uint8Array(value))
     previous = check
   }
-  const ledger = decodeIntegrityLedger('memory', Uint8Array.of(2), disk.records.get('\x02') ?? Buffer.of(), 2)
+  const ledger = decodeIntegrityLedger('memory', Uint8Array.of(2), disk.records.get('\x02') ?? Buffer.of())
   const entries = { count, digest: previous }
   const { value } = encodeIntegrityLedger({ ...ledger, sections: { ...ledger.sections, entries } })
   disk.records.set('\x02', new Uint8Array(value))

@@ -160,10 +160,15 @@ function featureDefect(from: string, target: string, { names, isOfTypes }: Impor
   const isInNode = (path: string): boolean => /^src\/features\/\w+\/node\//.test(path)
   if (isInNode(target) && !isInNode(from) && !isOfTypes && !names.includes('*'))
     return 'only the node of a feature may load its node at once'
+  if (target.startsWith(MIGRATIONS) && target.endsWith('/index.ts')) return undefined
   return featureOf(from) === featureOf(target) ? undefined : faceDefect(target)
 }
 
+/** The migrations convert the records of every module, so they may import any file. Other features may enter each of their folders. */
+const MIGRATIONS = 'src/features/migrations/'
+
 function moduleDefect(from: string, target: string, one: Import): string | undefined {
+  if (from.startsWith(MIGRATIONS) && featureOf(target) !== 'migrations' && target !== LIST) return undefined
   const [fromModule, targetModule] = [moduleOf(from), moduleOf(target)]
   if (targetModule === 'features') return featureDefect(from, target, one)
   if (isPure(from) && fromModule === 'features' && targetModule !== 'base' && targetModule !== 'task')

@@ -17,6 +17,7 @@ import {
 } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { CodedError, invalidInput, quoteForShell, tryOrUndefined } from '../../base/index.ts'
+import { checkFormatFile } from '../../store/index.ts'
 import { systemErrorCode } from '../control/index.ts'
 
 const { R_OK, W_OK, X_OK } = constants
@@ -31,7 +32,7 @@ type Kind = 'file' | 'folder' | 'socket'
  */
 const PARTS: readonly (readonly [folder: string, names: RegExp, kind: Kind, access: number])[] = [
   ['', /^(db|output|events|exec)$/, 'folder', USE],
-  ['', /^(populi\.toml|identity\.key|scope-root\.key|identity\.cbor|db\.mark)$/, 'file', READ],
+  ['', /^(populi\.toml|identity\.key|scope-root\.key|identity\.cbor|db\.mark|db\.format)$/, 'file', READ],
   ['', /^db\.mark\.new$/, 'file', CHANGE],
   ['', /^control\.sock$/, 'socket', CHANGE],
   ['db', /^(CURRENT|MANIFEST-\d+|\d+\.(ldb|sst|log))$/, 'file', READ],
@@ -63,7 +64,7 @@ interface Purpose {
 
 /**
  * A missing data directory is not an error. With `isMaking`, its nearest existing parent must be writable.
- * @throws CodedError `store.other_account`, `store.no_access`, `store.read_only`, `store.wrong_kind`
+ * @throws CodedError `store.other_account`, `store.no_access`, `store.read_only`, `store.wrong_kind`, `store.version`
  */
 export function checkDataDirAccess(
   dataDir: string,
@@ -76,6 +77,7 @@ export function checkDataDirAccess(
     return
   }
   if (!found.isDirectory()) throw invalidInput('data directory', dataDir, 'a folder')
+  checkFormatFile(join(dataDir, 'db'))
   // Skip the owner check if the folder holds no node yet, because a fresh container mount is owned by a user of the host.
   const isNew = isMaking && statOf(join(dataDir, 'identity.key')) === undefined
   if (!isNew) refuseOtherAccount(dataDir, found, command, account)
