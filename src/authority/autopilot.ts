@@ -28,8 +28,7 @@
  *
  * *Why nothing oscillates.* A present voter outranks a candidate of the same policy, so equally good machines never swap
  * places. Promotion and removal both have delays that are longer than a flapping machine stays in one state. `always`
- * outranks `auto`, but only the owner changes it. A leader of an older version would promote laptops again, so they keep their
- * votes while such a machine may vote.
+ * outranks `auto`, but only the owner changes it.
  *
  * Rejected: promoting at the first connection (a flapping laptop would join the quorum each time it wakes up); removing dead
  * voters without replacement at once, as Consul and Nomad do (with three machines, two sleeping laptops would leave all
@@ -39,13 +38,7 @@
  */
 import { type BootMs, LIMITS, type PeerId } from '../base/index.ts'
 import type { AutopilotInput, AutopilotOptions, VoterCandidate, VoterPlan } from './voter-plan.ts'
-import {
-  countVotersPreferringDesktops,
-  isDesktop,
-  isLaptop,
-  isOutdated,
-  oddVoterCount,
-} from './voter-seats.ts'
+import { countVotersPreferringDesktops, isDesktop, isLaptop, oddVoterCount } from './voter-seats.ts'
 import { describeVoterStatus } from './voter-truth.ts'
 
 /** An admitted peer or a current voter, with its role in the current Raft configuration. */
@@ -68,7 +61,7 @@ class Planner {
   private readonly options: AutopilotOptions
   private readonly members: readonly Member[]
   private readonly truth: string
-  /** Whether desktops are preferred to laptops as voters. Requires an eligible desktop, and that every possible leader's version has this rule. */
+  /** Whether desktops are preferred to laptops as voters. Requires an eligible desktop. */
   private readonly areLaptopsLast: boolean
 
   constructor(view: AutopilotInput, now: BootMs, options: AutopilotOptions) {
@@ -77,8 +70,7 @@ class Planner {
     this.options = options
     this.members = membersOf(view, now - options.deadVoterDelayMs)
     this.truth = describeVoterStatus(this.members)
-    const able = this.members.filter((member) => policyOf(member) !== 'never')
-    this.areLaptopsLast = this.candidates().some(isDesktop) && !able.some(isOutdated)
+    this.areLaptopsLast = this.candidates().some(isDesktop)
   }
 
   plan(): VoterPlan {

@@ -22,7 +22,7 @@ export {
   rosterEntrySchema,
 } from './commands.ts'
 export { HeldLease, planLeaseDeadlines, RETRY_TTL_FRACTION, type StopBudget } from './held-lease.ts'
-export { findBetterLeader, type LeaderPaths, mayHaveBetterLeader, type VoterPaths } from './leader-place.ts'
+export { findBetterLeader, mayHaveBetterLeader, type VoterPaths } from './leader-place.ts'
 export { expirySpanMs, LeaseExpiry } from './lease-expiry.ts'
 export { buildLegacyPeerId, parseLegacyJoinIndex } from './legacy-peer.ts'
 export type { LegacyNode, MailMessage } from './legacy-rows.ts'

@@ -9,14 +9,8 @@ import type { PeerId } from '../base/index.ts'
 export interface VoterPaths {
   /** To the other voters that it reaches directly. */
   readonly roundTripsMs: readonly number[]
-  /** The numbers of alive machines to which it has a direct connection, and to which it has failed to get one. Version 0.6 tells neither. */
-  readonly reach?: { readonly direct: number; readonly missed: number } | undefined
-}
-
-export interface LeaderPaths extends VoterPaths {
-  readonly reach: NonNullable<VoterPaths['reach']>
-  /** The other voters that it reaches, also through a relay. */
-  readonly connectedVoters: number
+  /** The numbers of alive machines to which it has a direct connection, and to which it has failed to get one. */
+  readonly reach: { readonly direct: number; readonly missed: number }
 }
 
 /** For each voter that answered, its round trips in ms to the other voters that it reaches. */
@@ -56,7 +50,7 @@ function findNearerVoter(
 }
 
 /** Whether another voter could be better. If not, the leader asks nobody. */
-export const mayHaveBetterLeader = ({ reach, roundTripsMs }: LeaderPaths, voters: number): boolean =>
+export const mayHaveBetterLeader = ({ reach, roundTripsMs }: VoterPaths, voters: number): boolean =>
   reach.missed > 0 || isFarFromMajority(majorityRoundTripMs(roundTripsMs, voters))
 
 /**
@@ -64,24 +58,17 @@ export const mayHaveBetterLeader = ({ reach, roundTripsMs }: LeaderPaths, voters
  * reach must show in both numbers, because in a large mesh only the leader tries to connect to everybody.
  */
 export function findBetterLeader(
-  leader: LeaderPaths,
+  leader: VoterPaths,
   others: ReadonlyMap<PeerId, VoterPaths>,
   voters: number,
 ): PeerId | undefined {
   const { direct, missed } = leader.reach
   const distanceMs = ({ roundTripsMs }: VoterPaths): number => majorityRoundTripMs(roundTripsMs, voters)
-  // Version 0.6 can use no relay and would never hand back, so it must bring a voter that has no leader now.
-  const reachesMore = ({ reach, roundTripsMs }: VoterPaths): boolean =>
-    reach
-      ? reach.direct > direct && reach.missed < missed
-      : missed > 0 && roundTripsMs.length > leader.connectedVoters
   const [widest] = [...others]
-    .filter(([, paths]) => reachesMore(paths))
-    .sort(([, a], [, b]) => (b.reach?.direct ?? 0) - (a.reach?.direct ?? 0) || distanceMs(a) - distanceMs(b))
+    .filter(([, { reach }]) => reach.direct > direct && reach.missed < missed)
+    .sort(([, a], [, b]) => b.reach.direct - a.reach.direct || distanceMs(a) - distanceMs(b))
   if (widest !== undefined) return widest[0]
-  const equals = [...others].filter(([, { reach, roundTripsMs }]) =>
-    reach ? reach.missed <= missed : roundTripsMs.length >= leader.connectedVoters,
-  )
+  const equals = [...others].filter(([, { reach }]) => reach.missed <= missed)
   return findNearerVoter(
     distanceMs(leader),
     new Map(equals.map(([peer, one]) => [peer, one.roundTripsMs])),

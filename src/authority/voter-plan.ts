@@ -12,10 +12,9 @@ export type VoterPolicy = 'auto' | 'always' | 'never'
 /**
  * - `desktop`: has no battery and is expected to stay, so it may take the votes of laptops.
  * - `laptop`: has a battery or is wakeable, and its owner has set no policy. It votes only where the desktops need it.
- * - `outdated`: as a leader it would give laptops their votes back, so they keep them until it is updated.
  * - `other`: neither takes the votes of laptops nor gives way to desktops, such as a rented machine or an unknown one.
  */
-export type MachineKind = 'desktop' | 'laptop' | 'outdated' | 'other'
+export type MachineKind = 'desktop' | 'laptop' | 'other'
 
 export interface VoterCandidate extends PeerHealthState {
   readonly peer: PeerId

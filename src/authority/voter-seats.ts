@@ -33,4 +33,3 @@ export function countVotersPreferringDesktops(machines: readonly Machine[]): num
 
 export const isLaptop = ({ kind }: Machine): boolean => kind === 'laptop'
 export const isDesktop = ({ kind }: Machine): boolean => kind === 'desktop'
-export const isOutdated = ({ kind }: Machine): boolean => kind === 'outdated'

@@ -1,6 +1,6 @@
 /** The status sentence that says how many machines vote, how many of them may be offline, and what would improve that. */
 import type { VoterCandidate } from './voter-plan.ts'
-import { countVotersPreferringDesktops, isDesktop, isLaptop, isOutdated } from './voter-seats.ts'
+import { countVotersPreferringDesktops, isDesktop, isLaptop } from './voter-seats.ts'
 
 interface MemberFacts extends Pick<VoterCandidate, 'name' | 'policy' | 'isWitness' | 'kind' | 'isConnected'> {
   readonly isAdmitted: boolean
@@ -14,7 +14,7 @@ export function describeVoterStatus(members: readonly MemberFacts[]): string {
   const admitted = members.filter(({ isAdmitted }) => isAdmitted)
   const eligible = admitted.filter(({ policy, isWitness }) => isWitness || policy !== 'never')
   if (voters.length === 1) return describeSoleVoter(first, admitted, eligible)
-  return [describeGroup(voters), ...updateAdvice(eligible)].join('; ')
+  return describeGroup(voters)
 }
 
 function describeSoleVoter(
@@ -24,28 +24,18 @@ function describeSoleVoter(
 ): string {
   const alone = `${voter.name} is the only voter: while it is away, no node can get a lease`
   if (admitted.length <= 1) return `${alone}; with two more machines, there would be three voters`
-  return [alone, laptopAdvice(voter, eligible) ?? growthAdvice(eligible), ...updateAdvice(eligible)].join(
-    '; ',
-  )
+  return `${alone}; ${laptopAdvice(voter, eligible) ?? growthAdvice(eligible)}`
 }
 
 /** Advice for a mesh that has a single voter because laptops do not vote, or whose sole voter is a laptop about to be replaced. */
 function laptopAdvice(voter: MemberFacts, eligible: readonly MemberFacts[]): string | undefined {
   const desktop = eligible.find(isDesktop)
-  if (desktop === undefined || eligible.some(isOutdated) || countVotersPreferringDesktops(eligible) > 1)
-    return undefined
+  if (desktop === undefined || countVotersPreferringDesktops(eligible) > 1) return undefined
   if (isLaptop(voter))
     return `it may sleep, so the vote moves to ${desktop.name} as soon as that machine is connected and up to date`
   const laptops = eligible.filter(isLaptop)
   if (laptops.length < 2) return undefined
   return `${namesOf(laptops)} do not vote, because the mesh would stop while they sleep: for three voters, add a machine that stays awake or a witness`
-}
-
-/** Advises updating the outdated machines, if they may be the reason why laptops still vote. Otherwise empty. */
-function updateAdvice(eligible: readonly MemberFacts[]): readonly string[] {
-  const outdated = eligible.filter(isOutdated)
-  if (outdated.length === 0 || !eligible.some((one) => one.isVoter && isLaptop(one))) return []
-  return [`update populi on ${namesOf(outdated)}, so that machines without a battery are preferred as voters`]
 }
 
 function growthAdvice(eligible: readonly MemberFacts[]): string {

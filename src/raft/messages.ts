@@ -139,8 +139,6 @@ export type RaftProtocolViolation =
   | 'malformed-entries'
   /** A snapshot at index 0, of a term newer than the leader's, or with a configuration that cannot be read. */
   | 'malformed-snapshot'
-  /** The sender wants to lead with a log from before a takeover. */
-  | 'outdated-log'
   /** A leader's message in a term that already has another leader. */
   | 'second-leader'
   /** The message would replace a committed entry. */

@@ -7,7 +7,6 @@
  * log belongs to a later takeover.
  */
 import { type LogIndex, logIndex, type Term, type UnixMs } from '../base/index.ts'
-import type { RaftMessage } from './messages.ts'
 
 /** An upper bound on the entries and terms that a group can use up per millisecond. */
 const INDEXES_PER_MS = 256
@@ -30,19 +29,4 @@ export function firstIndexAfterTakeover({ term, lastIndex }: LogEnd, now: UnixMs
 /** Whether the term comes from a takeover that the log does not contain. */
 export function isLogOutdated({ term, lastIndex }: LogEnd): boolean {
   return term - lastIndex > GAP
-}
-
-/** Whether the sender leads, or wants to lead, with an outdated log. Only version 0.1 does that. */
-export function isFromOutdatedLeader(message: RaftMessage): boolean {
-  switch (message.type) {
-    case 'pre-vote-request':
-    case 'vote-request':
-      return isLogOutdated(message)
-    case 'append-request':
-      return isLogOutdated({ ...message, lastIndex: logIndex(message.prevIndex + message.entries.length) })
-    case 'install-snapshot':
-      return isLogOutdated({ ...message, lastIndex: message.snapshot.index })
-    default:
-      return false
-  }
 }

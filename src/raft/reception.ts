@@ -11,7 +11,6 @@ import type {
   RaftProtocolViolation,
   StepResult,
 } from './messages.ts'
-import { isFromOutdatedLeader } from './outdated-log.ts'
 import type { RaftState } from './state.ts'
 
 /** Returns the reason if the message could not have come from a correct server, otherwise `undefined`. */
@@ -22,7 +21,6 @@ export function findProtocolViolation(
   if (message.to !== state.self || message.from === state.self) return 'misaddressed'
   if (message.type === 'append-request' && !isWellFormed(message)) return 'malformed-entries'
   if (message.type === 'install-snapshot' && !isPossible(message)) return 'malformed-snapshot'
-  if (isFromOutdatedLeader(message)) return 'outdated-log'
   return undefined
 }
 

@@ -28,7 +28,7 @@ interface Drawn extends Omit<VoterCandidate, 'peer' | 'name'> {
 const drawn: fc.Arbitrary<Drawn> = fc.record({
   policy,
   isWitness: fc.boolean(),
-  kind: fc.oneof({ arbitrary: kind, weight: 15 }, fc.constant('outdated' as const)),
+  kind,
   isConnected: fc.nat({ max: 3 }).map((one) => one > 0),
   connectionSince: since,
   caughtUpSince: fc.option(since, { nil: undefined, freq: 4 }),
@@ -234,7 +234,7 @@ class Mesh {
     }))
     this.health.observe(sightings, this.now)
     const peers = sightings.flatMap(({ peer }, at) => {
-      const kind = this.kindSeen(this.kinds[at] ?? 'desktop')
+      const kind = this.kinds[at] ?? 'desktop'
       const health = this.health.of(peer)
       return health === undefined
         ? []
@@ -245,11 +245,6 @@ class Mesh {
     if (plan.type === 'none') return
     this.changes.push(plan.why)
     this.view = after(this.view, plan)
-  }
-
-  /** A leader of an older version treats all machines alike. */
-  private kindSeen(kind: MachineKind): MachineKind {
-    return this.kinds[[...this.isUp.keys()].indexOf(this.view.self)] === 'outdated' ? 'other' : kind
   }
 
   run(ms: number): void {
@@ -342,8 +337,8 @@ describe('every mix of machines that are all on', () => {
       }
   })
 
-  it('up to 5 machines, older versions among them: the voters stay the same, whichever of them leads', () => {
-    const all: readonly MachineKind[] = ['desktop', 'laptop', 'other', 'outdated']
+  it('up to 5 machines: the voters stay the same, whichever of them leads', () => {
+    const all: readonly MachineKind[] = ['desktop', 'laptop', 'other']
     for (const kinds of [2, 3, 4, 5].flatMap((size) => mixesOf(size, all))) {
       const mesh = settled(1, kinds)
       const changes = [...mesh.changes]

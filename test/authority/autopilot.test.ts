@@ -337,16 +337,6 @@ describe('laptops', () => {
     expect(plan(view('a', 'b', [laptop('a'), never('b')]))).toBe('none')
   })
 
-  it('they keep their votes while a machine of an older version may vote, and the owner is told', () => {
-    const old = machine('c', { kind: 'outdated' })
-    const given = view('abc', '', [machine('a'), laptop('b'), old])
-    expect(truth(given)).toBe(
-      'there are 3 voters: 1 of them may be away; update populi on c, so that machines without a battery are preferred as voters',
-    )
-    expect(plan(view('abc', 'd', [...given.peers, machine('d')]))).toBe('none')
-    expect(plan(view('a', 'bc', [laptop('a'), machine('b'), { ...old, policy: 'never' }]))).toBe('b + ac')
-  })
-
   it('the owner is told why one machine votes alone, and where the vote will move', () => {
     expect(truth(view('b', 'ac', household, 'b'))).toBe(
       'b is the only voter: while it is away, no node can get a lease; a, c do not vote, because the mesh would stop while they sleep: for three voters, add a machine that stays awake or a witness',

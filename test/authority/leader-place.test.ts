@@ -1,19 +1,13 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import {
-  findBetterLeader,
-  type LeaderPaths,
-  mayHaveBetterLeader,
-  type VoterPaths,
-} from '../../src/authority/index.ts'
+import { findBetterLeader, mayHaveBetterLeader, type VoterPaths } from '../../src/authority/index.ts'
 import type { PeerId } from '../../src/base/index.ts'
 
-const paths = (roundTripsMs: number[], direct = 2, missed = 0): LeaderPaths => ({
+const paths = (roundTripsMs: number[], direct = 2, missed = 0): VoterPaths => ({
   roundTripsMs,
   reach: { direct, missed },
-  connectedVoters: roundTripsMs.length,
 })
-const choose = (leader: LeaderPaths, others: Record<string, VoterPaths>, voters = 3) =>
+const choose = (leader: VoterPaths, others: Record<string, VoterPaths>, voters = 3) =>
   findBetterLeader(leader, new Map(Object.entries(others) as [PeerId, VoterPaths][]), voters)
 
 test('a leader asks only if it lacks a path, or the farthest of its nearest majority is far', () => {
@@ -48,15 +42,6 @@ test('a far voter that reaches more machines leads, and keeps the office', () =>
 test('in a large mesh, a voter that has not tried to reach a machine is no better than the leader', () => {
   expect(choose(paths([1, 1], 98, 1), { nas: paths([1, 1], 16) })).toBeUndefined()
   expect(choose(paths([80, 80], 99), { nas: paths([1, 80], 16) })).toBe('nas')
-})
-
-test('a voter of version 0.6 takes over only for a voter that the leader cannot reach at all', () => {
-  const [spoke, old] = [paths([1], 1, 1), { roundTripsMs: [1, 1] }]
-  expect(choose(spoke, { old })).toBe('old')
-  expect(choose({ ...spoke, connectedVoters: 2 }, { old })).toBeUndefined()
-  expect(choose(spoke, { old, hub: paths([5, 5]) })).toBe('hub')
-  expect(choose(paths([80, 80]), { old: { roundTripsMs: [1, 80] } })).toBe('old')
-  expect(choose(paths([80, 80]), { old: { roundTripsMs: [1] } })).toBeUndefined()
 })
 
 test('for any paths and round trips: leadership moves at most once, and never to a voter that reaches fewer', () => {

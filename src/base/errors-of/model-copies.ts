@@ -32,12 +32,6 @@ export const MODEL_COPIES_ERRORS = {
     5,
     'wait for that copy, or end it with `populi models cancel {model} {node}`, and then try again',
   ),
-  'models.copy_too_old': entry(
-    'the version of populi on {node} cannot copy models',
-    409,
-    4,
-    'update populi on {node} and start it again',
-  ),
   'models.not_offered': entry(
     '{node} does not offer {model} for this copy any more',
     409,
@@ -109,12 +103,6 @@ export const MODEL_COPIES_ERRORS = {
     409,
     1,
     'run the command again to send the missing files',
-  ),
-  'models.copy_list_too_old': entry(
-    'the version of populi on {node} cannot list or cancel copies',
-    409,
-    4,
-    'press Ctrl-C where the copy was started, or update populi on {node}',
   ),
   'models.damaged': entry(
     'the file {path} of {model} on {node} does not match its checksum',

@@ -84,7 +84,7 @@ const scheduleSchema = versionSchema.extend({
   runsWithoutLeader: optional(z.literal(true)),
   /** The author has left or was expelled, so the schedule does not run. */
   isOrphaned: optional(z.literal(true)),
-  /** Set if the pattern or zone probably does not mean what the author intended, such as one stored by an older version. */
+  /** Set if the pattern or zone probably does not mean what the author intended. */
   warning: optional(text),
   nextUnixMs: absent(unixMsField),
   /** The next due times, from `nextUnixMs` on. Only in the answer to `add`. */

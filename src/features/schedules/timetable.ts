@@ -75,7 +75,7 @@ export const STRICT_TIME_ZONE_KIND = mapValueKind(TIME_ZONE_KIND, (zone) => {
 
 /**
  * Applies the crontab rule that day and weekday must both match if either begins with `*`. `croner` needs a `+` before the weekday for
- * that. The `+` is safe to store, because released versions understand it.
+ * that.
  */
 export function applyCrontabDayRule(cron: string): string {
   const fields = cron.split(' ')

@@ -4,14 +4,9 @@
  */
 
 import { z } from 'zod'
-import {
-  findBetterLeader,
-  type LeaderPaths,
-  mayHaveBetterLeader,
-  type VoterPaths,
-} from '../../authority/index.ts'
+import { findBetterLeader, mayHaveBetterLeader, type VoterPaths } from '../../authority/index.ts'
 import { type BootMs, type Clock, LIMITS, type PeerId } from '../../base/index.ts'
-import { type MemberView, supportsProtocolFeature } from '../../membership/index.ts'
+import type { MemberView } from '../../membership/index.ts'
 import { EMPTY_BODY, peerRequest } from '../peers/request.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import { ADMIN } from '../roles/role-table.ts'
@@ -27,7 +22,7 @@ const ROUND_TRIPS = peerRequest('authority.round_trips', {
   input: EMPTY_BODY,
   output: z.object({
     roundTripsMs: z.array(z.number().nonnegative()).max(LIMITS.raftVotersMax),
-    reach: z.object({ direct: z.int().nonnegative(), missed: z.int().nonnegative() }).optional(),
+    reach: z.object({ direct: z.int().nonnegative(), missed: z.int().nonnegative() }),
   }),
 })
 
@@ -51,7 +46,7 @@ export class LeaderPlacement {
 
   constructor(init: LeaderPlacementInit) {
     this.init = init
-    init.rpc.handle(ROUND_TRIPS, (_, from) => this.answer(from))
+    init.rpc.handle(ROUND_TRIPS, () => this.readPaths())
   }
 
   /** Returns a voter that should become leader, if one was found since the last call. The leader calls this frequently. */
@@ -80,7 +75,7 @@ export class LeaderPlacement {
     this.better = better
   }
 
-  /** Returns an empty list if the voter does not answer or is too old for the request. */
+  /** Returns an empty list if the voter does not answer. */
   private async askOne(peer: PeerId): Promise<readonly (readonly [PeerId, VoterPaths])[]> {
     try {
       return [[peer, await this.init.rpc.request(peer, ROUND_TRIPS, undefined, TIMEOUT_MS)]]
@@ -89,30 +84,21 @@ export class LeaderPlacement {
     }
   }
 
-  /** A leader of version 0.6 compares only round trips. It gets none from a voter that lacks a path, which might hand back at once. */
-  private answer(leader: PeerId): VoterPaths {
-    const { roundTripsMs, reach } = this.readPaths()
-    const comparesReach = supportsProtocolFeature(this.init.membership().member(leader)?.record, 'relays')
-    return { roundTripsMs: comparesReach || reach.missed === 0 ? roundTripsMs : [], reach }
-  }
-
   /** Round trips are the recent minimum, because a machine that has just started answers slowly, which would skew a mean for a minute. */
-  private readPaths(): LeaderPaths {
+  private readPaths(): VoterPaths {
     const { transport, membership } = this.init
     const voters = this.init.voters()
     const alive = membership()
       .members()
       .filter(({ self, status }) => !self && status === 'alive')
     const isRelayed = (peer: PeerId): boolean => transport.linkOf(peer)?.path === 'relayed'
-    const connected = alive.filter(({ peer }) => transport.isConnected(peer))
-    const direct = connected.filter(({ peer }) => !isRelayed(peer))
+    const direct = alive.filter(({ peer }) => transport.isConnected(peer) && !isRelayed(peer))
     const missed = alive.filter(({ peer }) => isRelayed(peer) || !transport.canReach(peer))
     return {
       roundTripsMs: direct.flatMap(({ peer, rttLeastMs }) =>
         voters.includes(peer) ? (rttLeastMs ?? []) : [],
       ),
       reach: { direct: direct.length, missed: missed.length },
-      connectedVoters: connected.filter(({ peer }) => voters.includes(peer)).length,
     }
   }
 }

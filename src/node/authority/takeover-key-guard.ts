@@ -58,7 +58,7 @@ export class TakeoverKeyGuard {
     })
   }
 
-  /** Asks the requester whether the key belongs to a new task. Any failure counts as no, including a version 0.1 node without this RPC. */
+  /** Asks the requester whether the key belongs to a new task. Any failure counts as no. */
   private async ask(from: PeerId, key: ScopeKey): Promise<boolean> {
     try {
       return await this.mesh.rpc.request(from, IS_LEASE_KEY_NEW_RPC, key, ANSWER_MS)

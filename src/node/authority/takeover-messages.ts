@@ -1,4 +1,4 @@
-/** The RPCs for a takeover, which starts a new Raft log after the voter majority is lost (`takeovers.ts`). Version 0.1 does not support them. */
+/** The RPCs for a takeover, which starts a new Raft log after the voter majority is lost (`takeovers.ts`). */
 
 import { z } from 'zod'
 import { LIMITS, logIndex, type PeerId, type ScopeKey, term } from '../../base/index.ts'

@@ -8,11 +8,8 @@ import {
   CodedError,
   LIMITS,
   type LogIndex,
-  logIndex,
   type PeerId,
   type ScopeKey,
-  term,
-  toCodedError,
 } from '../../base/index.ts'
 import { type Configuration, firstIndexAfterTakeover, type RaftCore } from '../../raft/index.ts'
 import type { EventRecorder } from '../events/event-sources.ts'
@@ -34,14 +31,6 @@ const ANSWER_MS = 1000
 /** Timeout for becoming the leader. It is long because the node first writes its whole state to disk. */
 const LEAD_MS = 15_000
 const POLL_MS = 20
-const NO_COPY = {
-  isUsable: false,
-  isStopped: false,
-  contactAgoMs: 0,
-  voters: [],
-  lastTerm: term(0),
-  lastIndex: logIndex(0),
-}
 
 export interface TakeoverPlan extends BeginTakeoverRequest {
   /** The node that takes over, because it has the newest replica. `undefined` if no node with a usable replica answered. */
@@ -109,8 +98,8 @@ export class TakeoverDriver {
     const [newest] = copies
       .filter(({ isUsable }) => isUsable)
       .sort((one, other) => other.lastTerm - one.lastTerm || other.lastIndex - one.lastIndex)
-    // No takeover if a voter majority remains. Also none if peers answered without a usable replica: a version 0.1 node may still know of voters.
-    if (newest === undefined ? copies.length > 1 : !newest.isStopped) return undefined
+    // No takeover if a voter majority remains.
+    if (newest?.isStopped === false) return undefined
     return { by: newest?.peer, voters: newest?.voters ?? [], waitMs: this.waitMs(copies), silent }
   }
 
@@ -149,10 +138,8 @@ export class TakeoverDriver {
   private async poll(peer: PeerId, without: readonly PeerId[]): Promise<ReplicaStatus | undefined> {
     try {
       return await this.mesh.rpc.request(peer, INSPECT_REPLICA, { without }, ANSWER_MS)
-    } catch (thrown) {
-      // Version 0.1 does not support this request. Assume that such a node was in contact with the old leader a moment ago.
-      const isOld = toCodedError(thrown).code === 'wire.unknown_type'
-      return isOld ? { ...NO_COPY, ttlMs: this.init.config.leaseTtlMs } : undefined
+    } catch {
+      return undefined
     }
   }
 

@@ -1,10 +1,5 @@
 import type { MachineKind, VoterPolicy } from '../../authority/index.ts'
-import {
-  type AdminState,
-  findNewWorkBlocker,
-  type NodeRecord,
-  supportsProtocolFeature,
-} from '../../membership/index.ts'
+import { type AdminState, findNewWorkBlocker, type NodeRecord } from '../../membership/index.ts'
 
 /** A node's voting preference, as stated in its record. */
 export interface VoterPreference {
@@ -17,7 +12,7 @@ export function effectiveVoterPreference(own: VoterPreference, { isRetired }: Ad
   return isRetired ? { policy: 'never', isWitness: false } : own
 }
 
-/** Reads the voting preference from a node record. An unknown policy, from a newer version, is treated as `auto`. */
+/** Reads the voting preference from a node record. Without one, it is `auto`. */
 export function readVoterPreference(record: NodeRecord | undefined): VoterPreference {
   const text = record?.voter_policy
   const policy = text === 'always' || text === 'never' ? text : 'auto'
@@ -36,7 +31,6 @@ export function classifyVoterCandidate(
   isTemporary: boolean,
 ): MachineKind {
   if (record === undefined) return 'other'
-  if (!supportsProtocolFeature(record, 'laptop_votes')) return 'outdated'
   if (record.witness) return 'other'
   const sleeps = record.laptop || Array.isArray(record.wake_cards)
   if (sleeps) return record.voter_policy_set || record.voter_policy === 'always' ? 'other' : 'laptop'

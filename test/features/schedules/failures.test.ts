@@ -1,7 +1,6 @@
 /** What becomes of runs when machines and clocks fail. The virtual wall clock shows 22:13:25 UTC when a test begins. */
 
 import { expect, it } from 'vitest'
-import { LOG_FEATURES } from '../../../src/authority/index.ts'
 import { present, taskId } from '../../../src/base/index.ts'
 import { done, expel } from '../../node/support/expelling.ts'
 import { SizedMesh } from '../../node/support/sized-mesh.ts'
@@ -159,8 +158,6 @@ it.each([
   ['the loss of its machine', THREE, ''],
 ])('with --restart never, a run fails after %s, and the next one takes place', async (_, machines, on) => {
   const scene = await Scene.start(machines)
-  for (const name of machines)
-    scene.mesh.facts.set(name, { features: [...LOG_FEATURES.known, 'option:restart'] })
   await scene.mesh.time.run(2000)
   const added = await scene.type(
     'desk',

@@ -1,6 +1,5 @@
 /** Schedules that name their machine run there without a leader, once for each due time. */
 import { expect, it } from 'vitest'
-import { LOG_FEATURES } from '../../../src/authority/index.ts'
 import { expel } from '../../node/support/expelling.ts'
 import { Scene, THREE } from './scene.ts'
 
@@ -178,12 +177,4 @@ it.each([
   expect((await scene.type('desk', 'list')).err).toContain('box may still run the former version')
   await settle(scene)
   await scene.mesh.time.until('attic runs it', () => onAttic().length > 0, 15_000)
-})
-
-it('3 voters, one of version 0.2: a schedule needs a leader, because that one would not wait for its machine', async () => {
-  const known = new Set([...LOG_FEATURES.known].filter((feature) => feature !== 'own_schedules'))
-  const scene = await night(THREE, {}, {}, { attic: { ...LOG_FEATURES, known } })
-  off(scene)
-  await scene.mesh.time.run(40_000)
-  expect(scene.starts).toHaveLength(1)
 })

@@ -1,7 +1,6 @@
 /** Which machines run a schedule: lending, roles, expulsions and versions. */
 
 import { expect, it } from 'vitest'
-import { LOG_FEATURES } from '../../../src/authority/index.ts'
 import { encode, taskId } from '../../../src/base/index.ts'
 import { done, expel } from '../../node/support/expelling.ts'
 import { raw } from '../../node/support/rpc-pair.ts'
@@ -110,24 +109,6 @@ it('the run of an expelled author ends and none follows, until a rollback return
   await scene.untilResults(2)
   expect(scene.results()).toEqual(['cancelled', 'completed'])
 })
-
-it.each(['desk', 'box'])('no schedule is added while %s has an older version', async (old) => {
-  const scene = await Scene.start(THREE, {}, {}, { [old]: { ...LOG_FEATURES, known: new Set() } })
-  const { err } = await scene.type('attic', 'add job --cron @daily -- x')
-  expect(err).toContain(`cannot use "schedules" yet, because these machines do not know it: ${old}`)
-})
-
-it.each(['--cores 1', '--memory 1GiB'])(
-  'D4: %s is refused while an admin would drop it as the leader',
-  async (option) => {
-    const known = new Set([...LOG_FEATURES.known].filter((name) => name !== 'reservations'))
-    const scene = await Scene.start(THREE, {}, {}, { box: { ...LOG_FEATURES, known } })
-    const { err } = await scene.type('attic', `add job --cron @daily ${option} -- x`)
-    expect(err).toContain(
-      `cannot use "${option.split(' ')[0]}" yet, because these machines do not know it: box`,
-    )
-  },
-)
 
 it('an adopted schedule outlives its first author with its variables, and one of an expelled author is shown first', async () => {
   const scene = await Scene.start(THREE)

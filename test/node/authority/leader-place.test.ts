@@ -1,6 +1,5 @@
 /** Which voter leads in a star, and beside a rented machine that is 80 ms away: whole nodes in virtual time. */
 import { afterEach, expect, it, vi } from 'vitest'
-import { LeaderPlacement } from '../../../src/node/authority/leader-place.ts'
 import { VirtualMesh } from '../support/virtual-mesh.ts'
 
 let mesh: VirtualMesh
@@ -107,27 +106,4 @@ it('3 voters that all connect: the leader asks nobody for its paths, also while 
   mesh.kill('attic')
   await mesh.time.run(20_000)
   expect(request.mock.calls.map(([, { name }]) => name)).not.toContain('authority.round_trips')
-})
-
-it.each([
-  ['a leader of today', ['relays'], [1]],
-  ['a leader of version 0.6, which would hand over for them', [], []],
-])('a voter that lacks a path and its round trips: %s', (_, features, roundTripsMs) => {
-  const members = ['nas', 'attic'].map((peer) => ({
-    peer,
-    status: 'alive',
-    rttLeastMs: 1,
-    record: { features },
-  }))
-  const [handle, isNas] = [vi.fn(), (peer: string) => peer === 'nas']
-  new LeaderPlacement({
-    rpc: { handle },
-    voters: () => ['desk', 'nas', 'attic'],
-    transport: { isConnected: isNas, canReach: isNas, linkOf: () => undefined },
-    membership: () => ({ members: () => members, member: () => members[0] }),
-  } as never)
-  expect(handle.mock.calls[0]?.[1](undefined, 'nas')).toEqual({
-    roundTripsMs,
-    reach: { direct: 1, missed: 1 },
-  })
 })

@@ -3,7 +3,7 @@ import type { AdminState, NodeRecord } from '../../../src/membership/index.ts'
 import { classifyVoterCandidate } from '../../../src/node/authority/voter-wish.ts'
 
 const IN_SERVICE = { isQuarantined: false, isRetired: false, maintenance: undefined } as AdminState
-const record = (fields: Partial<NodeRecord>) => ({ features: ['laptop_votes'], ...fields }) as NodeRecord
+const record = (fields: Partial<NodeRecord>) => fields as NodeRecord
 
 test.for<[string, Partial<NodeRecord>, string]>([
   ['a machine without a battery', {}, 'desktop'],
@@ -15,7 +15,6 @@ test.for<[string, Partial<NodeRecord>, string]>([
   ['a wakeable machine that is set to `auto`', { wake_cards: [], voter_policy_set: true }, 'other'],
   ['a rented machine', { provider: 'runpod' }, 'other'],
   ['a witness', { witness: true }, 'other'],
-  ['a laptop of an older version', { laptop: true, features: ['models'] }, 'outdated'],
 ])('the kind of %s', ([, fields, kind]) => {
   expect(classifyVoterCandidate(record(fields), IN_SERVICE, false)).toBe(kind)
 })

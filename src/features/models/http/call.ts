@@ -3,8 +3,8 @@
 import type { Writable } from 'node:stream'
 import { CodedError, LIMITS } from '../../../base/index.ts'
 
-/** The base routes, which even nodes without the protocol feature `model_routes` accept. */
-const FIRST_PATHS = [
+/** The text routes of OpenAI, Anthropic and ollama. */
+const COMMON_PATHS = [
   '/v1/chat/completions',
   '/v1/completions',
   '/v1/embeddings',
@@ -34,8 +34,8 @@ const LLAMA_PATHS = [
   '/props',
 ] as const
 
-/** The routes that the feature `model_routes` adds. */
-const LATER_PATHS = [
+/** Routes that only some servers have. */
+const SPECIAL_PATHS = [
   ...LLAMA_PATHS,
   '/v1/messages/count_tokens',
   '/v1/responses/input_tokens',
@@ -72,7 +72,7 @@ const MEDIA_PATHS = [
 ] as const
 
 /** The allowlist of routes forwarded to model servers. It keeps other machines from downloading, changing or deleting models. */
-const ROUTES = [...FIRST_PATHS, ...LATER_PATHS, ...MEDIA_PATHS, '/v1/moderations'] as const
+const ROUTES = [...COMMON_PATHS, ...SPECIAL_PATHS, ...MEDIA_PATHS, '/v1/moderations'] as const
 
 /** Asks a node to stop a server that it has started. Used only between nodes: the proxy does not serve it, and no server receives it. */
 export const STOP_SERVER_PATH = '/stop'
@@ -90,12 +90,6 @@ export const isGetPath = (path: string): boolean =>
 export function matchModelApiPath(method: string, path: string): ModelApiPath | undefined {
   const full = /^\/(chat\/completions$|responses$|audio\/|images\/)/.test(path) ? `/v1${path}` : path
   return method === (isGetPath(full) ? 'GET' : 'POST') ? ROUTES.find((one) => one === full) : undefined
-}
-
-/** The protocol feature that another node needs for this route. */
-export function requiredFeatureForPath(path: ModelApiPath): 'models' | 'model_routes' | 'model_forms' {
-  if (isIn(FIRST_PATHS, path)) return 'models'
-  return isIn(LATER_PATHS, path) ? 'model_routes' : 'model_forms'
 }
 
 export const isMediaPath = (path: ModelApiPath): boolean => isIn(MEDIA_PATHS, path)

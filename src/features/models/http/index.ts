@@ -19,7 +19,6 @@ export {
   RequestBodyCollector,
   RequestBudget,
   RequestCancellation,
-  requiredFeatureForPath,
   routeNeedsLoadedModel,
   STOP_SERVER_PATH,
   waitForDrain,

@@ -16,10 +16,8 @@ import {
   isEmbeddingPath,
   isOllamaPath,
   type ListedModel,
-  type ModelApiPath,
   normalizeModelName,
   type ParsedModelRequest,
-  requiredFeatureForPath,
   routeNeedsLoadedModel,
 } from '../http/index.ts'
 import type { ModelsConfig } from '../settings.ts'
@@ -101,11 +99,7 @@ export class MeshModelCatalogue {
 
   /** Whether a server is worth waiting for, because its machine was lost so recently that it may be restarting. */
   mayBeRestarting({ candidate, objections }: RankedModelServer): boolean {
-    // A restarted node is connected before its record arrives, and until then its version is unknown.
-    const lacksRecord = candidate.node.machine === undefined
-    const others = objections.filter(
-      (reason) => !RESTART_REASONS.includes(reason) && !(lacksRecord && reason === 'worker_outdated'),
-    )
+    const others = objections.filter((reason) => !RESTART_REASONS.includes(reason))
     return (
       others.length < objections.length &&
       canAnswerSoon({ candidate, objections: others }) &&
@@ -177,11 +171,6 @@ export class MeshModelCatalogue {
     return [...named, ...listed(all)].sort((one, other) => one.name.localeCompare(other.name, 'en'))
   }
 
-  /** Whether the node's version supports this API route. */
-  knowsRoute({ self, peer }: Candidate, path: ModelApiPath): boolean {
-    return self || this.context.knows(peer, requiredFeatureForPath(path))
-  }
-
   began({ key }: ModelLocation, { conversation }: ParsedModelRequest): void {
     this.open.set(key, (this.open.get(key) ?? 0) + 1)
     if (conversation !== undefined) remember(this.conversations, conversation, key)
@@ -207,7 +196,6 @@ export class MeshModelCatalogue {
       path === undefined || routeNeedsLoadedModel(path) || isServerObjection(offer)
         ? offer.objection
         : undefined
-    const isTooOld = path !== undefined && !this.knowsRoute(node, path)
     return {
       key,
       node,
@@ -218,9 +206,7 @@ export class MeshModelCatalogue {
       isLastResort,
       loadMs,
       isOtherVariant: false,
-      objection: isTooOld
-        ? 'worker_outdated'
-        : objection && (parseKnownReason(objection.reason) ?? 'worker_refuses_remote'),
+      objection: objection && (parseKnownReason(objection.reason) ?? 'worker_refuses_remote'),
       openRequests: othersRequests + (this.open.get(key) ?? 0),
       hasFailed: this.context.scheduler.now() < (this.failedUntil.get(key) ?? 0),
       knowsConversation: this.conversations.get(conversation) === key,
@@ -308,7 +294,6 @@ const REQUEST_SENTENCES: Partial<Record<Reason, string>> = {
   worker_not_connected: 'the node cannot be reached',
   worker_suspect: 'the node did not answer a moment ago',
   maintenance: 'the node is in maintenance',
-  worker_outdated: 'the node needs a newer populi for this route',
   work_type_by_name_only: 'the node is rented, so it answers only for MODEL@NODE',
 }
 

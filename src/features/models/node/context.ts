@@ -1,4 +1,4 @@
-import type { Logger, NodeId, PeerId, ProtocolFeature } from '../../../base/index.ts'
+import type { Logger, NodeId, PeerId } from '../../../base/index.ts'
 import type { ProcessOwner } from '../../../exec/index.ts'
 import type { NodeConfig } from '../../../node/config/index.ts'
 import type { GpuManager, PeerAccessContext } from '../../../node/index.ts'
@@ -22,8 +22,6 @@ export interface ModelsContext extends Omit<PeerAccessContext, 'remote'> {
   readonly contacted: () => Promise<void>
   /** The field `models_version` of a node's record; `undefined` when it shares no models. */
   readonly versionAt: (peer: PeerId) => number | undefined
-  /** Whether a node has a protocol feature. */
-  readonly knows: (peer: PeerId, feature: ProtocolFeature) => boolean
   /** Whether a machine can be woken once it has gone to sleep. */
   readonly isWakeable: (peer: PeerId) => boolean
   /** When the connection to a peer last ended. */

@@ -1,7 +1,7 @@
 /** Connects the model proxy and the model servers with the parts of the node that they use. */
 
 import { CodedError, type PeerId } from '../../../base/index.ts'
-import { type NodeRecord, supportsProtocolFeature } from '../../../membership/index.ts'
+import type { NodeRecord } from '../../../membership/index.ts'
 import { readFeatureSettings } from '../../../node/config/index.ts'
 import { buildWarning } from '../../../node/control/index.ts'
 import { buildPeerContext, type FeatureParts, type Host } from '../../../node/index.ts'
@@ -49,11 +49,7 @@ export function create(host: Host): FeatureParts<typeof MODELS_CALLS, Models> {
     pollGpus: () => devices.renew(DRIVER_TIMEOUT_MS),
     nodes: () => queue.members(),
     contacted: () => waitForFirstContacts(context, readyAt),
-    versionAt: (peer) => {
-      const record = recordOf(peer)
-      return supportsProtocolFeature(record, 'models') ? (record?.models_version ?? undefined) : undefined
-    },
-    knows: (peer, feature) => supportsProtocolFeature(recordOf(peer), feature),
+    versionAt: (peer) => recordOf(peer)?.models_version ?? undefined,
     disconnectedAt: (peer) => disconnectedAt.get(peer),
     isWakeable: (peer) => Array.isArray(recordOf(peer)?.wake_cards),
     wake: (peer) => host.hooks.one('sleepers')?.want(peer),

@@ -68,7 +68,7 @@ export const modelRequestFrameSchema = z.object({
   server: name,
   name,
   path: z.enum(MODEL_API_PATHS),
-  /** Sent only for routes of the feature `model_forms`. */
+  /** Sent only for a multipart form. */
   boundary: z.string().regex(FORM_BOUNDARY_PATTERN).optional(),
   /** The body's length. The limit has headroom, because replacing the model name can make a body longer. */
   bytes: z

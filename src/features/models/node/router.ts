@@ -248,8 +248,7 @@ export class Router implements ModelService {
     catalogue.began(place, request)
     try {
       if (ollamaVersion === undefined && isOllamaPath(request.path)) {
-        const knows: ModelServerLink['knows'] = (path) => catalogue.knowsRoute(node, path)
-        await sendTranslatedRequest(request, { place, ask, knows }, toClient, cancel)
+        await sendTranslatedRequest(request, { place, ask }, toClient, cancel)
       } else await ask(callFor(request, place), toClient)
     } catch (thrown) {
       error = toCodedError(thrown)

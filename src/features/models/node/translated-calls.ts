@@ -11,7 +11,6 @@ import {
 } from '../core/ollama/index.ts'
 import {
   DISCARDING_SINK,
-  type ModelApiPath,
   type ModelCall,
   type ModelResponseSink,
   type ParsedModelRequest,
@@ -25,8 +24,6 @@ import type { ModelLocation } from './catalogue.ts'
 
 export interface ModelServerLink {
   readonly place: ModelLocation
-  /** Whether the node that hosts the server is new enough to support this route. */
-  knows(path: ModelApiPath): boolean
   ask(call: ModelCall, sink: ModelResponseSink): Promise<void>
 }
 
@@ -87,15 +84,11 @@ async function translationFor(
     kind: offer.kind,
     isLoaded,
   })
-  if (translation.call !== undefined && !link.knows(translation.call.path))
-    throw new CodedError('models.unavailable', { model, why: `${node.nodeId}: ${NEEDS_UPGRADE}` })
   // llama-server silently ignores tools if its chat template does not support them.
   if (translation.hasTools === true && parseModelFacts(undefined, await propsOf(link)).hasTools === false)
     throw new CodedError('models.no_tools', { model, node: node.nodeId })
   return translation
 }
-
-const NEEDS_UPGRADE = 'the node needs a newer populi for this request'
 
 const answered = (end: (now: AnswerTiming) => string): TranslatedOllamaRequest => ({
   call: undefined,
@@ -105,11 +98,9 @@ const answered = (end: (now: AnswerTiming) => string): TranslatedOllamaRequest =
 async function stop(model: string, link: ModelServerLink): Promise<void> {
   const { node } = link.place
   if (!isLoadedOrStarting(link.place)) return
-  if (isStartedByNode(link.place) && link.knows(STOP_SERVER_PATH))
+  if (isStartedByNode(link.place))
     return link.ask({ path: STOP_SERVER_PATH, body: Buffer.from('{}') }, DISCARDING_SINK)
-  const why = isStartedByNode(link.place)
-    ? NEEDS_UPGRADE
-    : 'its server is no ollama, and the node has not started it'
+  const why = 'its server is no ollama, and the node has not started it'
   throw new CodedError('models.cannot_stop', { model, node: node.nodeId, why })
 }
 
@@ -117,7 +108,7 @@ async function stop(model: string, link: ModelServerLink): Promise<void> {
 async function propsOf(link: ModelServerLink): Promise<unknown> {
   const { kind, name } = link.place.offer
   // Also try any server that the node started: its command may be a script or container that wraps llama-server.
-  if ((kind !== 'llama-server' && !isStartedByNode(link.place)) || !link.knows('/props')) return undefined
+  if (kind !== 'llama-server' && !isStartedByNode(link.place)) return undefined
   const chunks: Buffer[] = []
   let bytes = 0
   const data: ModelResponseSink['data'] = (chunk) => {

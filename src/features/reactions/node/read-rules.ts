@@ -139,7 +139,7 @@ const ordersOf = (entry: TomlTableReader): readonly RuleAction[] =>
 
 const RUN_RESULTS = ['completed', 'failed', 'cancelled', 'missed']
 
-/** Warns about unknown values in a rule's `reason` filter, since a typo never matches. Not an error: a newer node may know more reasons. */
+/** Warns about unknown values in a rule's `reason` filter, since a typo never matches. Not an error, so that a rule with a reason that populi no longer gives does not stop all others. */
 export function listUnknownReasonWarnings({ name, on: types, reasons }: Rule): readonly string[] {
   const isAboutTasks = types.some((type) => TASK_END_EVENTS.includes(type) || type === 'gpu:withheld')
   const isAboutRuns = types.some((type) => SCHEDULE_END_EVENTS.includes(type))

@@ -39,7 +39,6 @@ export class ScheduleAnchorSync {
   tick(): void {
     const { node, registry } = this.context
     const { machine } = node.authority
-    if (!machine.features().includes('own_schedules')) return
     for (const name of this.confirmed.keys()) if (!machine.schedule(name)?.anchor) this.confirmed.delete(name)
     const anchored = Map.groupBy(machine.schedules(), ({ anchor }) => anchor)
     for (const { peer } of registry.list()) {
@@ -59,12 +58,7 @@ export class ScheduleAnchorSync {
     const { node, registry } = this.context
     const { name, anchor, isPaused, versions } = row
     const wanted = findPinnedMachine(this.context, row)
-    if (anchor === undefined) {
-      if (wanted === undefined) return undefined
-      node.authority.enableIfKnown('own_schedules')
-      const isEnabled = node.authority.machine.features().includes('own_schedules')
-      return isEnabled ? { type: 'schedule.anchor', name, peer: wanted } : undefined
-    }
+    if (anchor === undefined) return wanted && { type: 'schedule.anchor', name, peer: wanted }
     if (!registry.isAdmitted(anchor)) return { type: 'schedule.anchor', name }
     const isLeaving = anchor !== wanted
     const state = `${versions[0].number} ${versions[0].atUnixMs} ${isPaused} ${isLeaving}`

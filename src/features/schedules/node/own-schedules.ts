@@ -222,7 +222,7 @@ export class PinnedScheduleRunner {
     if (placeScheduleRun(this.context, { name: schedule, settings, author: text.author })?.peer !== self)
       return
     try {
-      this.host.submit({ name: schedule, taskId: id, dueUnixMs, text, version })
+      this.host.submit({ name: schedule, taskId: id, dueUnixMs, text, version, isByHand: false })
     } catch (thrown) {
       if (!(thrown instanceof CodedError)) throw thrown
       logger.debug({ schedule, err: thrown }, 'a run could not begin, and is tried again')

@@ -25,10 +25,10 @@ const requestSchema = z.object({
   dueUnixMs: z.int().min(0).max(DATE_MS_MAX),
   text: signedScheduleDefinitionSchema,
   cancels: z.boolean(),
-  /** The version of the schedule. Leaders before 0.3 do not send it. */
-  version: z.int().positive().optional(),
-  /** True if the run was started manually, in which case `--late` does not apply. Leaders before 0.3 do not send this field. */
-  isByHand: z.boolean().optional(),
+  /** The version of the schedule. */
+  version: z.int().positive(),
+  /** True if the run was started manually, in which case `--late` does not apply. */
+  isByHand: z.boolean(),
 })
 export type HostRunRequest = z.output<typeof requestSchema>
 
@@ -119,7 +119,7 @@ export class ScheduleRunHost {
   /** @param leader missing if this machine begins the run without one. @throws CodedError */
   submit(request: Omit<HostRunRequest, 'cancels'>, leader?: PeerId): Submission {
     const isOwn = leader === undefined
-    const { name, text, dueUnixMs, taskId: id, version = 1 } = request
+    const { name, text, dueUnixMs, taskId: id, version } = request
     const { node, self, keys } = this.context
     const on = this.context.registry.nameOf(self)
     // Without the signature check, another admin could pass off its own command as authored by this machine.
@@ -153,7 +153,7 @@ export class ScheduleRunHost {
       schedule: {
         name,
         author: text.author,
-        ...((isOwn || request.isByHand === false) && {
+        ...(!request.isByHand && {
           lastChanceUnixMs: unixMs(startDeadlineOf(atUnixMs, settings)),
         }),
         ...(isOfDueTime(request) && { due: { version, atUnixMs, isOwn } }),

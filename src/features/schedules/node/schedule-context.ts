@@ -8,7 +8,6 @@ import type {
   Scheduler,
   TaskIdGenerator,
 } from '../../../node/index.ts'
-import type { TaskOption } from '../../../node/task-options/index.ts'
 import type { MetaStore } from '../../../store/index.ts'
 
 /** The parts of the node that schedules use. */
@@ -24,5 +23,4 @@ export interface ScheduleContext {
   readonly events: EventSink
   readonly logger: Logger
   readonly node: MeshNode
-  readonly taskOptions?: readonly TaskOption[]
 }

@@ -153,15 +153,11 @@ export class ScheduleLeader {
 
   /** Without this step, a clock that was a year ahead for a moment would stop the schedule for a year. */
   private rewind({ name }: Schedule, tracked: Tracked): LeaderScheduleCommand | undefined {
-    const { clock, node, self } = this.context
+    const { clock, self } = this.context
     tracked.aheadSince ??= clock.now()
     if (clock.now() - tracked.aheadSince < LIMITS.scheduleRewindDelayMs || this.isUnfit(self))
       return undefined
-    node.authority.enableIfKnown('schedule_rewinds')
-    const isEnabled = node.authority.machine.features().includes('schedule_rewinds')
-    return isEnabled
-      ? { type: 'schedule.rewind', name, toUnixMs: unixMs(clock.wall() - LIMITS.scheduleRewindDelayMs) }
-      : undefined
+    return { type: 'schedule.rewind', name, toUnixMs: unixMs(clock.wall() - LIMITS.scheduleRewindDelayMs) }
   }
 
   /** Whether a schedule that is pinned to a machine is due and has no unfinished run. */

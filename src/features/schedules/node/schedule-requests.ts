@@ -9,13 +9,6 @@ import type {
 import { CodedError, isEndless, isErrorWithCode, type UnixMs } from '../../../base/index.ts'
 import { findClosestWord, findMatchingName, parseValueOrThrow } from '../../../base/values/index.ts'
 import { buildPlacementPolicy } from '../../../node/index.ts'
-import {
-  allTaskOptions,
-  findUsedOptions,
-  optionName,
-  requiredFeature,
-  type TaskOption,
-} from '../../../node/task-options/index.ts'
 import { SCHEDULE_NAME_KIND, type ScheduleInput, type ScheduleRequest, type SchedulesView } from '../spec.ts'
 import {
   CRON_PATTERN_KIND,
@@ -35,6 +28,7 @@ import {
 import type { ScheduleContext } from './schedule-context.ts'
 import { checkScheduleSecretsExist, warnOfMissingSecret } from './schedule-secrets.ts'
 import {
+  hasSameSettings,
   parseScheduleSettings,
   parseSignedSchedule,
   type ScheduleSettings,
@@ -45,8 +39,6 @@ import { buildScheduleView, planScheduleChange, withNextDueTimes } from './sched
 /** The timeouts are longer than an election, and short enough for an interactive command. */
 const READ_TIMEOUT_MS = 2000
 const CHANGE_TIMEOUT_MS = 4000
-/** The protocol features that a `schedule.put` command can require. Its `needs` field holds only one, so the last that applies is sent. */
-const LOG_FEATURES = ['secrets', 'images', 'gpu_kinds'] as const
 
 type Change = Exclude<ScheduleRequest, { does: 'list' | 'plan' }>
 type Draft = Extract<ScheduleRequest, { does: 'add' | 'plan' }>
@@ -114,7 +106,7 @@ export class ScheduleRequestHandler {
     put: Extract<ClientCommand, { type: 'schedule.put' }>,
   ): ClientCommand {
     const { node } = this.context
-    if (row === undefined || !node.features.isKnownToAll('own_schedules')) return put
+    if (row === undefined) return put
     const now = node.wallClocks.nowAt(node.authority.leader)
     return {
       ...put,
@@ -273,20 +265,18 @@ export class ScheduleRequestHandler {
     const present = row?.versions[0]
     // Adding is idempotent, so that a setup script can be run again.
     if (
-      present?.text.json === signed.json &&
+      present !== undefined &&
+      hasSameSettings(present.text, signed) &&
       (present.text.author === this.context.self || !request.replaces)
     )
       return undefined
     if (present !== undefined && !request.replaces) throw new CodedError('schedule.exists', { name })
-    const used = this.usedOptions(settings)
-    const needs = LOG_FEATURES.findLast((feature) => used.some((option) => option.needs === feature))
     return {
       type: 'schedule.put',
       name,
       replaces: present?.number ?? 0,
       signed,
       ...(request.pauses && { pauses: true }),
-      ...(needs && { needs }),
     }
   }
 
@@ -306,22 +296,6 @@ export class ScheduleRequestHandler {
     return this.sign(name, { ...settings, env: { ...settings.env, ...env } })
   }
 
-  private usedOptions(settings: ScheduleInput): readonly TaskOption[] {
-    return findUsedOptions(this.context.taskOptions ?? allTaskOptions([]), settings)
-  }
-
-  /** Rejects options that some admin node is too old to support. Any admin can become the leader, and would then ignore those options. */
-  private refuseUnknownOptions(given: ScheduleInput): void {
-    const { node, registry } = this.context
-    const admins = node.membership
-      .members()
-      .flatMap(({ peer }) => (registry.isAdmin(peer) && !node.orders.adminState(peer).isRetired ? peer : []))
-    for (const option of this.usedOptions(given)) {
-      const feature = requiredFeature(option)
-      if (feature !== undefined) node.features.refuseIfLacked(feature, admins, `--${optionName(option)}`)
-    }
-  }
-
   /** Validates and signs the settings. A schedule that no machine can ever run is rejected here, instead of showing up later as a missed run. */
   private sign(
     name: string,
@@ -332,7 +306,6 @@ export class ScheduleRequestHandler {
     const settings = { ...given, policy: buildPlacementPolicy(config) }
     if (isEndless(given.demand?.resources))
       throw new CodedError('task.not_for_restart', { option: 'a schedule' })
-    this.refuseUnknownOptions(given)
     const signed = signScheduleSettings(keys, name, settings)
     const { machines, blocker: why = '' } = explainRunPlacement(this.context, {
       name,

@@ -1,9 +1,11 @@
 /** Signs, verifies and parses a schedule's settings, which the replicated state stores as signed JSON. */
 
+import { isDeepStrictEqual } from 'node:util'
 import { z } from 'zod'
 import type { SignedScheduleDefinition } from '../../../authority/index.ts'
 import { CodedError, LIMITS, limitExceeded } from '../../../base/index.ts'
 import { type AdminOrderSigner, fromJson, toJson } from '../../../node/index.ts'
+import { upgradeScheduleSettings } from '../../migrations/core/index.ts'
 import { scheduleInputSchema } from '../spec.ts'
 import { Timetable } from '../timetable.ts'
 
@@ -17,6 +19,7 @@ const settingsSchema = scheduleInputSchema.extend({
   }),
 })
 export type ScheduleSettings = z.output<typeof settingsSchema>
+const storedSettingsSchema = z.preprocess(upgradeScheduleSettings, settingsSchema)
 
 const statementOf = (name: string, json: string): Uint8Array => new TextEncoder().encode(`${name}\n${json}`)
 
@@ -41,7 +44,7 @@ export const hasValidScheduleSignature = (
 
 /** @throws CodedError `wire.malformed` */
 export const parseScheduleSettings = ({ json }: Pick<SignedScheduleDefinition, 'json'>): ScheduleSettings =>
-  fromJson(settingsSchema, json, 'schedule')
+  fromJson(storedSettingsSchema, json, 'schedule')
 
 export interface ParsedSchedule {
   readonly settings: ScheduleSettings
@@ -56,6 +59,15 @@ export function parseSignedSchedule(text: SignedScheduleDefinition): ParsedSched
   const reading = readings.get(text) ?? read(text)
   readings.set(text, reading)
   return reading
+}
+
+/** Compares the settings and not their JSON, in which the order of the fields may differ. */
+export function hasSameSettings(
+  stored: SignedScheduleDefinition,
+  wanted: { readonly json: string },
+): boolean {
+  const parsed = parseSignedSchedule(stored)
+  return !(parsed instanceof CodedError) && isDeepStrictEqual(parsed.settings, parseScheduleSettings(wanted))
 }
 
 function read(text: SignedScheduleDefinition): ParsedSchedule | CodedError {

@@ -22,7 +22,6 @@ const meshOf = (nodes: Record<string, object>) =>
         surface: 'lan',
         ...more,
       })),
-    knows: () => true,
     versionAt: () => 1,
     rpc: { request: async () => ({ port: 5 }) },
     starts: {

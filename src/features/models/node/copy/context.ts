@@ -11,7 +11,6 @@ export interface CopyContext extends ModelsContext, Pick<AccessRuleContext, 'rem
   readonly isSharing: () => boolean
   /** Called after a model has arrived. Rescans the local servers, so that other machines see it at once. */
   readonly onReceived: () => void
-  readonly isTooOld: (peer: PeerId) => boolean
   readonly names: () => readonly NodeId[]
   readonly peerOf: (name: string) => PeerId | undefined
 }

@@ -117,10 +117,8 @@ export class CopyCommand {
   }
 
   private async copiesTo(target: PeerId, cancel?: string): Promise<ModelCopiesView['copies']> {
-    const { rpc, nameOf, knows, transport } = this.context
+    const { rpc, nameOf } = this.context
     const to = nameOf(target) as NodeId
-    if (target !== transport.self && !knows(target, 'model_copy_lists'))
-      throw new CodedError('models.copy_list_too_old', { node: to })
     const { copies } = await rpc.request(
       target,
       LIST_COPIES,
@@ -142,12 +140,11 @@ export class CopyCommand {
 
   /** Why a machine can be neither source nor target. */
   private refusal(peer: PeerId): CodedError | undefined {
-    const { transport, nameOf, isTooOld } = this.context
+    const { transport } = this.context
     if (peer === transport.self) return undefined
     const refusal = findOutboundAccessError(this.context, 'files', peer, false)
     if (refusal !== undefined) return refusal
-    if (!transport.canReach(peer)) return this.context.rpc.buildUnreachableError(peer)
-    return isTooOld(peer) ? new CodedError('models.copy_too_old', { node: nameOf(peer) }) : undefined
+    return transport.canReach(peer) ? undefined : this.context.rpc.buildUnreachableError(peer)
   }
 
   /** Picks the machine to copy from. @returns the target itself if only it has the model. @throws CodedError `models.unknown`, `models.ambiguous` */

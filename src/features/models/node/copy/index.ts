@@ -24,7 +24,7 @@ export function createModelCopyService(
   shared: ModelsContext,
   own: Pick<CopyContext, 'readConfig' | 'isSharing' | 'onReceived'>,
 ): ModelCopies {
-  const { registry, node, config, control } = host
+  const { registry, config, control } = host
   const scheduler = new CancellableScheduler(host.scheduler)
   const context: CopyContext = {
     ...shared,
@@ -32,7 +32,6 @@ export function createModelCopyService(
     scheduler,
     remote: config.remote,
     files: () => present(host.use(filesFeature), 'the feature files').transfers,
-    isTooOld: (peer) => node.features.lacks(peer, 'model_copies'),
     names: () => registry.names(),
     peerOf: (name) => registry.peerOf(name),
   }

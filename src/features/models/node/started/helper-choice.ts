@@ -93,12 +93,6 @@ async function judge(
   helpers: GpuHelperConfig,
   node: Candidate,
 ): Promise<Verdict> {
-  if (node.machine !== undefined && !context.knows(node.peer, 'model_helpers'))
-    return {
-      node,
-      rank: 0,
-      objection: { text: `populi must be updated on ${node.nodeId}`, isTransient: false },
-    }
   const lacks = node.machine === undefined ? [] : unmetRequirements(context, helpers, node)
   const { nodes } = await context.starts.plan(requestFor(model, helpers, node, 0))
   const { reasons = [], conditions = [], score } = nodes.find((one) => one.node === node.nodeId) ?? {}

@@ -7,7 +7,6 @@ import { OFFER_MODEL } from '../../../../../src/features/models/node/copy/messag
 interface Machine {
   readonly weights?: string
   readonly kind?: string
-  readonly isOld?: boolean
   readonly surface?: string
   readonly isQuarantined?: boolean
 }
@@ -33,7 +32,6 @@ async function sourceFor(model: string, machines: Readonly<Record<string, Machin
     adminState: (peer: string) => ({ isQuarantined: all[peer]?.isQuarantined }),
     readConfig: () => ({ servers: [], start: [] }),
     contacted: async () => undefined,
-    isTooOld: (peer: string) => all[peer]?.isOld === true,
     nodes: () =>
       Object.entries(all).map(([peer, { surface }]) => ({ peer, nodeId: peer, status: 'alive', surface })),
   }
@@ -49,11 +47,8 @@ const HAS = { weights: 'blob:1' }
 
 it.each<[string, string, Record<string, Machine>, string]>([
   ['an ollama comes before a llama-server', 'a', { desk: { ...HAS, kind: 'llama-server' }, nas: HAS }, 'nas'],
-  ['an old node is passed over', 'a', { desk: { ...HAS, isOld: true }, nas: HAS }, 'nas'],
   ['a quarantined node is passed over', 'a', { desk: { ...HAS, isQuarantined: true }, nas: HAS }, 'nas'],
   ['a quarantined source is named', 'a', { desk: { ...HAS, isQuarantined: true } }, 'files.barred'],
-  ['an old source gets no request', 'a', { desk: { ...HAS, isOld: true } }, 'models.copy_too_old'],
-  ['an old target gets no request', 'a', { desk: HAS, attic: { isOld: true } }, 'models.copy_too_old'],
   ['different models need a choice', 'a', { desk: HAS, nas: { weights: 'blob:2' } }, 'models.ambiguous'],
   ['a name chooses', 'a@NAS', { desk: HAS, nas: { weights: 'blob:2' } }, 'nas'],
   [
