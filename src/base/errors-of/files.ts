@@ -273,18 +273,6 @@ export const FILE_TRANSFER_ERRORS = {
     4,
     '`populi admin orders` shows who ordered that and why',
   ),
-  'files.too_old': entry(
-    'the version of populi on {node} cannot copy files',
-    409,
-    4,
-    'update populi on {node} and start it again',
-  ),
-  'files.needs_update': entry(
-    'the version of populi on {node} cannot reach into the folder of a task',
-    409,
-    4,
-    'update populi on {node}; until then, `populi exec TASK -- cat FILE` prints a file of a running task',
-  ),
   'files.copy_gone': entry(
     '{node} no longer has the folder of task {taskId}: a later command has used that copy, or it was deleted',
     404,

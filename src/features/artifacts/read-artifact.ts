@@ -1,19 +1,6 @@
-import { readFile } from 'node:fs/promises'
-import { CodedError, type TaskId } from '../../base/index.ts'
+import type { TaskId } from '../../base/index.ts'
 import type { Client } from '../../node/control/index.ts'
-import type { ARTIFACT_CALLS, ArtifactsView } from './spec.ts'
-
-/** Reads a listed artifact from disk, which works only on the machine that stores it. @throws CodedError `task.no_artifact` */
-export async function readArtifact(
-  taskId: TaskId,
-  { artifacts }: ArtifactsView,
-  name: string,
-): Promise<Buffer> {
-  const path = artifacts.find((one) => one.name === name)?.path
-  const bytes = path === undefined ? undefined : await readFile(path).catch(() => undefined)
-  if (bytes === undefined) throw new CodedError('task.no_artifact', { taskId, name })
-  return bytes
-}
+import type { ARTIFACT_CALLS } from './spec.ts'
 
 /** Fetches an artifact's content through the node, whichever machine has the task. @throws CodedError `task.no_artifact` */
 export async function fetchArtifact(

@@ -15,7 +15,6 @@ export const datasetsFeature = defineFeature({
       help: 'the command can read this folder, or NODE:FOLDER, under its name; each worker keeps one copy for all tasks; can be repeated, and includes --files',
       field: 'demand.resources.datasets',
       entries: ['run', 'submit', 'mcp', 'shell'],
-      since: '0.6',
       isList: true,
       isDerived: true,
       includesFiles: true,

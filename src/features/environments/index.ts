@@ -5,7 +5,7 @@ import { absolutePath } from '../../cli/index.ts'
 import { defineFeature } from '../feature.ts'
 import { ENVIRONMENT_CALLS } from './spec.ts'
 
-const COMMON = { entries: ['run', 'submit', 'mcp', 'shell'], since: '0.6', isDerived: true } as const
+const COMMON = { entries: ['run', 'submit', 'mcp', 'shell'], isDerived: true } as const
 
 export const environmentsFeature = defineFeature({
   name: 'environments',
@@ -45,7 +45,7 @@ export const environmentsFeature = defineFeature({
         folder: request.folder?.path,
         on: request.on,
       }
-      // The submission reports what is wrong with the environment, and an older node lacks the call.
+      // The submission reports what is wrong with the environment.
       const checked = await cli
         .clientOf(ENVIRONMENT_CALLS)
         .checkGpuBuilds(asked)

@@ -5,7 +5,7 @@ import { addCp } from './cli/cp.ts'
 import { addFiles, listReplacedResults } from './cli/files.ts'
 import { FILES_CALLS } from './spec.ts'
 
-const SINCE_0_5 = { entries: ['run', 'submit', 'mcp', 'shell'], since: '0.5' } as const
+const ENTRIES = ['run', 'submit', 'mcp', 'shell'] as const
 
 export const filesFeature = defineFeature({
   name: 'files',
@@ -16,24 +16,23 @@ export const filesFeature = defineFeature({
       help: 'files that results displace stay beside them, as NAME.from-before-ID, and earlier results that the command deletes stay too; includes --files',
       field: 'demand.resources.keep_beside',
       entries: ['run', 'submit', 'shell'],
-      since: '0.6',
       includesFiles: true,
     },
     {
-      ...SINCE_0_5,
+      entries: ENTRIES,
       flag: '--same-path',
       help: 'the command sees its folder at the path that it has here; includes --files (default: only if a tool has remembered that path)',
       field: 'demand.resources.same_path',
       includesFiles: true,
     },
     {
-      ...SINCE_0_5,
+      entries: ENTRIES,
       flag: '--no-same-path',
       help: 'never mount the folder at another path, and do not tell the worker its path here',
       field: 'demand.resources.no_same_path',
     },
     {
-      ...SINCE_0_5,
+      entries: ENTRIES,
       flag: '--live <path>',
       help: 'download what the command writes to this file or folder within seconds, while it runs; can be repeated, and includes --files',
       field: 'demand.resources.live',

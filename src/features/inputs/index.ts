@@ -15,8 +15,6 @@ export const inputsFeature = defineFeature({
       field: 'demand.resources.outside',
       entries: ['run', 'submit', 'shell'],
       choices: [...INPUT_LEVELS, 'ask'],
-      since: '0.7',
-      usedAs: 'paths outside the folder',
       isDerived: true,
       includesFiles: true,
     },

@@ -1,7 +1,16 @@
 /** Artifacts on real disks, between nodes in virtual time. The tests write the files in place of the commands. */
 
 import { randomBytes } from 'node:crypto'
-import { existsSync, mkdtempSync, readdirSync, rmSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -9,7 +18,6 @@ import { encode, LIMITS, silentLogger, taskId } from '../../../src/base/index.ts
 import { ArtifactService } from '../../../src/features/artifacts/node/artifacts.ts'
 import { ArtifactStore } from '../../../src/features/artifacts/node/kept-artifacts.ts'
 import { ArtifactOutbox } from '../../../src/features/artifacts/node/outbox.ts'
-import { readArtifact } from '../../../src/features/artifacts/read-artifact.ts'
 import { executionIdOf } from '../../../src/node/worker/execution-spec.ts'
 import { raw } from '../../node/support/rpc-pair.ts'
 import { TaskScene } from '../../node/support/task-scene.ts'
@@ -61,7 +69,7 @@ async function start() {
 }
 
 test('3 nodes: files arrive whole; links and hidden files stay; a file above the limit is reported', async () => {
-  const { id, folder, events, end, list } = await start()
+  const { folder, events, end, list } = await start()
   const bytes = randomBytes(2.5 * LIMITS.artifactPieceBytesMax)
   writeFileSync(join(folder, 'Verlust 100%.png'), bytes)
   writeFileSync(join(folder, 'empty'), '')
@@ -71,7 +79,9 @@ test('3 nodes: files arrive whole; links and hidden files stay; a file above the
   await end()
   const view = await list()
   expect(view.artifacts.map(({ name }) => name).sort()).toEqual(['Verlust 100%.png', 'empty'])
-  expect(bytes.equals(await readArtifact(id, view, 'Verlust 100%.png'))).toBe(true)
+  expect(bytes.equals(readFileSync(`${view.artifacts.find(({ name }) => name !== 'empty')?.path}`))).toBe(
+    true,
+  )
   expect(view.trouble).toContain('model.bin')
   expect(events.record.mock.lastCall).toMatchObject([{ type: 'task:artifacts_lost', node: 'b' }])
 })

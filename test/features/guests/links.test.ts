@@ -6,7 +6,7 @@ import { readArtifactPieces } from '../../../src/features/artifacts/node/piece.t
 import { wrapWithSetup } from '../../../src/features/files/node/setup.ts'
 import { findCopyChanges } from '../../../src/features/files/process/copies/changes.ts'
 import { restoreResultsToCopy } from '../../../src/features/files/process/copies/restored-results.ts'
-import { confinedPathTree } from '../../../src/features/files/process/transfer/path-tree.ts'
+import { ServedTree } from '../../../src/features/files/process/transfer/served-tree.ts'
 import { walk } from '../../../src/features/files/process/walk.ts'
 import { temporaryFolder, write } from '../files/process/support.ts'
 
@@ -23,13 +23,11 @@ test('checkpoints are not listed behind a link or above the copy', () => {
   const { copy } = scene()
   const listed = (below: string) => findCopyChanges(copy, { placed: new Map() }, { below }).entries.length
   expect(['own', 'out/node', '../owner'].map(listed)).toEqual([1, 0, 0])
-  expect(confinedPathTree(copy, copy).entries.map(({ path }) => path)).toEqual(['own', 'own/key'])
-  expect(() => confinedPathTree(copy, join(copy, 'out/node/key'))).toThrow('key')
 })
 
 test('a file is not sent when its folder has become a link after the listing', async () => {
   const { copy, owner } = scene()
-  const tree = confinedPathTree(copy, copy)
+  const tree = new ServedTree({ folder: copy, within: copy, entries: walk(copy) })
   const [entry] = tree.entries.filter((one) => one.kind === 'file')
   renameSync(join(copy, 'own'), join(copy, 'former'))
   symlinkSync(join(owner, 'node'), join(copy, 'own'))

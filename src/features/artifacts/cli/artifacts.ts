@@ -1,9 +1,9 @@
 import type { Command } from 'commander'
-import { formatSize, type TaskId, toCodedError } from '../../../base/index.ts'
+import { formatSize } from '../../../base/index.ts'
 import { absolutePath, addCommand, type Cli, mentionOtherParts } from '../../../cli/index.ts'
 import { ago, type Column, renderTable, throwIfGroupTask } from '../../../cli/render/index.ts'
-import { fetchArtifact, readArtifact } from '../read-artifact.ts'
-import { ARTIFACT_CALLS, type ArtifactsView, type ArtifactView } from '../spec.ts'
+import { fetchArtifact } from '../read-artifact.ts'
+import { ARTIFACT_CALLS, type ArtifactView } from '../spec.ts'
 
 export function addArtifactsCommand(cli: Cli, program: Command): void {
   addCommand<{ readonly add?: string }>(cli, program, 'artifacts', {
@@ -21,7 +21,7 @@ export function addArtifactsCommand(cli: Cli, program: Command): void {
       if (view.artifacts.length === 0) throwIfGroupTask(await cli.client.task(id))
       if (view.trouble !== undefined && !cli.json) await cli.tell(view.trouble)
       if (name === undefined) return cli.answer(view, ({ artifacts }) => listText(cli, artifacts))
-      const bytes = await contentOf(cli, id, view, name)
+      const bytes = await fetchArtifact(cli.clientOf(ARTIFACT_CALLS), id, name)
       await cli.io.stdout.write(
         cli.json ? `${JSON.stringify({ name, base64: bytes.toString('base64') })}\n` : bytes,
       )
@@ -31,13 +31,6 @@ export function addArtifactsCommand(cli: Cli, program: Command): void {
     .argument('[name]', 'print this artifact')
     .option('--add <file>', 'keep a file of this machine with the task')
 }
-
-/** Fetches an artifact's content. An older node cannot send it but has only local artifacts, so the fallback reads the file directly. */
-const contentOf = (cli: Cli, id: TaskId, view: ArtifactsView, name: string): Promise<Buffer> =>
-  fetchArtifact(cli.clientOf(ARTIFACT_CALLS), id, name).catch((thrown: unknown) => {
-    if (toCodedError(thrown).code !== 'wire.unknown_type') throw thrown
-    return readArtifact(id, view, name)
-  })
 
 function listText({ io, display }: Cli, artifacts: readonly ArtifactView[]): string {
   if (artifacts.length === 0)

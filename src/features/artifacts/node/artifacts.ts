@@ -69,8 +69,7 @@ export class ArtifactService {
     this.outbox = new ArtifactOutbox({
       ...init,
       folder: join(init.dataDir, 'artifacts-out'),
-      canReach: (peer) =>
-        peer === init.identity.peerId || (node.canReach(peer) && node.features.knows(peer, 'artifacts')),
+      canReach: (peer) => peer === init.identity.peerId || node.canReach(peer),
       send: async (to, execution, piece) =>
         void (await node.rpc.request(to, PUT, { execution, ...piece }, PIECE_MS_MAX)),
       lost: (submitter, execution, reason) => this.recordLoss(submitter, execution, reason),
@@ -133,9 +132,8 @@ export class ArtifactService {
   /** Asks the task's worker to send its pending artifacts. @returns a warning if some may still be missing. */
   async fetch({ taskId: id, attempt }: TaskRecord): Promise<string | undefined> {
     if (attempt?.started !== true) return undefined
-    const { rpc, features } = this.node
+    const { rpc } = this.node
     const { peer, nodeId } = attempt
-    if (features.lacks(peer, 'artifacts')) return `populi on ${nodeId} needs an update to send artifacts`
     const execution = executionIdOf({ ...attempt, taskId: id })
     const isAll = await rpc.request(peer, FETCH, execution, FETCH_MS_MAX).catch(() => false)
     return isAll ? undefined : `${nodeId} may have more artifacts, and sends them as soon as it can`

@@ -1,5 +1,5 @@
 import { formatFirstFew } from '../../../base/index.ts'
-import { type CliFeature, isOlderNode, TransferProgressLine } from '../../../cli/index.ts'
+import { type CliFeature, TransferProgressLine } from '../../../cli/index.ts'
 import { DATASET_CALLS } from '../spec.ts'
 
 const POLL_EVERY_MS = 500
@@ -11,7 +11,7 @@ export const findNeed: NonNullable<CliFeature['findNeed']> = async (
   cli,
   { taskId: task, folder, submitter },
 ) => {
-  if (folder === undefined || (await isOlderNode(cli, '0.6'))) return undefined
+  if (folder === undefined) return undefined
   const line = new TransferProgressLine(cli.io)
   for (let idlePolls = 0; ; idlePolls++) {
     const { names, isFetching } = await cli.clientOf(DATASET_CALLS).awaitedDatasets({ task })

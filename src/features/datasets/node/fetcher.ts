@@ -24,7 +24,7 @@ import { isDiskError, NO_FILE_PROGRESS } from '../../../task/index.ts'
 import type { DatasetSummary, FilesService } from '../../files/index.ts'
 import type { Dataset } from '../core/dataset.ts'
 import { askForVersions, type Offer } from './holders.ts'
-import { FIND_CHECKED_TASK, TAKE_DATASET } from './messages.ts'
+import { TAKE_DATASET } from './messages.ts'
 import { formatPin } from './pins.ts'
 import { ANSWER_MS_MAX, type DatasetSource } from './source.ts'
 import { type DatasetStore, deriveKey, keyOf, type Version } from './store.ts'
@@ -40,7 +40,7 @@ const TRIES_MAX = 5
 /** How often to try a source that changes while it is read. */
 const CHANGED_TRIES_MAX = 3
 
-interface FetchRequest extends Pick<StepInit, 'record' | 'command' | 'signal' | 'report'> {
+interface FetchRequest extends Pick<StepInit, 'record' | 'signal' | 'report'> {
   readonly dataset: Dataset
 }
 type Search = FetchRequest & SyncRequest & { readonly maySourceBeOn: boolean }
@@ -74,8 +74,6 @@ interface Check {
   intact?: string
   /** Its age, if it was taken while the source was out of reach. */
   ageMs?: number
-  /** The state, if the submitter has version 0.6 and cannot record it. */
-  fixed?: FixedDataset
   /** The disk has failed during the transfer. */
   diskError?: CodedError
 }
@@ -187,8 +185,7 @@ export class DatasetFetcher {
       const { ageMs, ...held } = found
       try {
         // The pin comes first, because the submitter counts on this copy as soon as it hears of it.
-        if (!node.features.lacks(record.submitter, 'dataset_states'))
-          this.store.pin(held.folder, formatPin(record.submitter, answer.owner), clock.wall())
+        this.store.pin(held.folder, formatPin(record.submitter, answer.owner), clock.wall())
         const { fixed } =
           (await this.ask(search, { has: { ...held.summary, name: dataset.name, ageMs } })) ?? {}
         if (fixed?.state === held.summary.state) {
@@ -211,25 +208,16 @@ export class DatasetFetcher {
     search: Search,
     told: { readonly has?: FixedDataset; readonly yields?: boolean } = {},
   ): Promise<Answer | undefined> {
-    const { rpc, features } = this.host.node
-    const { dataset, command, record, signal } = search
+    const { rpc } = this.host.node
+    const { dataset, record, signal } = search
     const [task, { submitter }] = [String(record.taskId), record]
     const ignoreAbsence = (thrown: unknown): undefined => {
       const error = toCodedError(thrown)
       if (!isNetworkError(error) && !this.files().transfers.isLostLink(error)) throw thrown
       return undefined
     }
-    if (!features.lacks(submitter, 'dataset_states')) {
-      const asked = rpc.request(submitter, TAKE_DATASET, { task, name: dataset.name, ...told }, ANSWER_MS_MAX)
-      return await (told.yields ? asked : untilAborted(asked, signal)).catch(ignoreAbsence)
-    }
-    const whole = command?.env['POPULI_ARRAY_INDEX']
-      ? await rpc.request(submitter, FIND_CHECKED_TASK, { task }, ANSWER_MS_MAX).catch(ignoreAbsence)
-      : { task }
-    if (whole === undefined) return undefined
-    const check = this.findCheck(search, whole.task)
-    if (told.has) check.fixed ??= told.has
-    return { owner: whole.task, fixed: check.fixed, hasTurn: true }
+    const asked = rpc.request(submitter, TAKE_DATASET, { task, name: dataset.name, ...told }, ANSWER_MS_MAX)
+    return await (told.yields ? asked : untilAborted(asked, signal)).catch(ignoreAbsence)
   }
 
   private findCheck({ key, record }: Search, owner: string): Check {
@@ -334,8 +322,7 @@ export class DatasetFetcher {
         const { code } = toCodedError(thrown)
         const isOfThisDisk = code === 'dataset.no_room' || (isDiskError(code) && code !== 'files.unreadable')
         if (search.signal.aborted || isOfThisDisk) throw thrown
-        // A submitter of version 0.6 confirms a task only to its source.
-        if (code !== 'dataset.state_gone' && code !== 'dataset.not_named') away.push(offer.peer)
+        if (code !== 'dataset.state_gone') away.push(offer.peer)
       }
     }
     return undefined

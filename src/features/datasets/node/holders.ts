@@ -34,7 +34,6 @@ export async function askForVersions(
     .filter(
       (peer) => (registry.isAdmin(peer) || holders.includes(peer)) && registry.endOf(peer) === undefined,
     )
-    .filter((peer) => !node.features.lacks(peer, 'dataset_states'))
   const answers = await Promise.all(
     peers.map(async (peer) =>
       isOn(host, peer)

@@ -34,22 +34,6 @@ export const CONFIRM_DATASET = peerRequest('datasets.confirm', {
   input: z.object({ path, task: id, worker: id, source: id.optional() }),
   output: EMPTY_OBJECT_SCHEMA,
 })
-/** Between a worker and a submitter of which one has version 0.6: the task or array whose check of the data sets holds for a member. */
-export const FIND_CHECKED_TASK = peerRequest('datasets.checked_task', {
-  roles: EXECUTING_ROLES,
-  isIdempotent: true,
-  input: z.object({ task: id }),
-  output: z.object({ task: id }),
-})
-/** Between the source and a worker of which one has version 0.6: the state of its copy, if it has a complete one. */
-export const DESCRIBE_COPY = peerRequest('datasets.describe', {
-  roles: ALL,
-  isIdempotent: true,
-  input: z.object({ path }),
-  output: z.object({ state: id.optional(), isFetching: z.boolean() }),
-})
-
-// The other requests need the protocol feature `dataset_states`.
 
 /** From a worker to the submitter: which state the task has, and who has it. A worker that has the turn keeps it by asking again. */
 export const TAKE_DATASET = peerRequest('datasets.take', {

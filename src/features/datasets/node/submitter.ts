@@ -12,7 +12,6 @@ import {
   LIMITS,
   listTasksOfRanges,
   type PeerId,
-  type Reason,
   type TaskId,
   type TaskRanges,
   toCodedError,
@@ -21,13 +20,12 @@ import { isExpectedToSleep } from '../../../membership/index.ts'
 import { CORE_CALLS, type RunRequest } from '../../../node/control/index.ts'
 import { createNoSuchNodeError, type Host } from '../../../node/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
-import { isTransientReason } from '../../../placement/index.ts'
 import { areOverlapping, type FilesService } from '../../files/index.ts'
 import { keepersFeature } from '../../keepers/index.ts'
 import { type Dataset, formatDataset, listDatasets, withDatasets } from '../core/dataset.ts'
 import type { AwaitedDatasets } from '../spec.ts'
 import { askForVersions } from './holders.ts'
-import { DESCRIBE_COPY, INSPECT_DATASET } from './messages.ts'
+import { INSPECT_DATASET } from './messages.ts'
 import { ANSWER_MS_MAX, type DatasetSource } from './source.ts'
 
 /** A data set takes the place of whatever the copy has under that name. @throws CodedError `input.invalid` */
@@ -72,7 +70,7 @@ export class DatasetSubmitter {
     const datasets = listDatasets(request.demand?.resources)
     for (const one of datasets) checkName(one, datasets, request)
     if (datasets.length === 0) return request
-    const { core, identity, registry, node } = this.host
+    const { core, identity } = this.host
     const named = datasets.map((one) => ({ ...one, source: core.existing(one.source || identity.nodeId) }))
     const findState = (one: Dataset) => request.datasets?.find(({ option }) => option === formatDataset(one))
     const check = (one: Dataset): Promise<void> =>
@@ -84,14 +82,8 @@ export class DatasetSubmitter {
       })
     await Promise.all(named.map(check))
     const kept = named.flatMap((one) => findState(one) ?? [])
-    // An older keeper would drop the states.
-    const staysHere =
-      kept.length > 0 &&
-      registry
-        .list()
-        .some(({ peer }) => registry.isAdmin(peer) && node.features.lacks(peer, 'dataset_states'))
     const { datasets: _, ...rest } = withDatasets(request, named)
-    return { ...rest, ...(kept.length > 0 && { datasets: kept }), ...(staysHere && { keeper: 'here' }) }
+    return { ...rest, ...(kept.length > 0 && { datasets: kept }) }
   }
 
   /** A state that a retry keeps does not need its source while a worker has it. */
@@ -148,31 +140,21 @@ export class DatasetSubmitter {
       (peer === keeper ||
         (peer === placed && !view?.array) ||
         !isExpectedToSleep(node.membership.member(peer)?.record))
-    const olderWorkers = await this.listOlderWorkers(request, view?.array ? undefined : placed || undefined)
     const all = own.map(async (dataset) => {
       const { name, path } = dataset
       const fixed = view?.datasets?.find((one) => one.name === name)
       const isOpen =
         !fixed && (await this.mayGetResults(dataset, request, keeper || undefined, view?.folder?.after ?? []))
       const state = isOpen ? undefined : (fixed?.state ?? (await this.readState(task, path)))
-      const isWanted = (copy: string | undefined): boolean =>
-        copy !== undefined && state !== undefined && isSameDatasetState(copy, state)
-      const [{ offers, isFetching }, older] = await Promise.all([
-        askForVersions(this.host, identity.peerId, path, fixed?.holders ?? []),
-        Promise.all(
-          olderWorkers.map((peer) =>
-            node.rpc.request(peer, DESCRIBE_COPY, { path }, ANSWER_MS_MAX).catch(() => undefined),
-          ),
-        ),
-      ])
-      const isOnOlder = older.length > 0 && older.every((copy) => isWanted(copy?.state))
-      const isKept =
-        offers.some((one) => isWanted(one.state) && staysOn(one.peer)) &&
-        older.every((copy) => copy?.state === undefined || isWanted(copy.state))
-      return {
-        names: isKept || isOnOlder ? [] : [name],
-        isFetching: isFetching || older.some((copy) => copy?.isFetching),
-      }
+      const isWanted = (copy: string): boolean => state !== undefined && isSameDatasetState(copy, state)
+      const { offers, isFetching } = await askForVersions(
+        this.host,
+        identity.peerId,
+        path,
+        fixed?.holders ?? [],
+      )
+      const isKept = offers.some((one) => isWanted(one.state) && staysOn(one.peer))
+      return { names: isKept ? [] : [name], isFetching }
     })
     const found = await Promise.all(all)
     return { names: found.flatMap(({ names }) => names), isFetching: found.some((one) => one.isFetching) }
@@ -226,20 +208,6 @@ export class DatasetSubmitter {
       )
     this.listed.states.set(path, state)
     return state
-  }
-
-  /** A worker of version 0.6 gets nothing from other workers, and would run on the copy that it has. */
-  private async listOlderWorkers(request: RunRequest, placed: PeerId | undefined): Promise<PeerId[]> {
-    const { control, registry, node } = this.host
-    const older = (placed ? [placed] : registry.list().map(({ peer }) => peer)).filter(
-      (peer) => node.features.lacks(peer, 'dataset_states') && node.membership.isReachable(peer),
-    )
-    if (placed || older.length === 0) return older
-    const { nodes } = await control.as('node', CORE_CALLS).plan({ ...request, folder: undefined })
-    const fitting = nodes.filter(
-      ({ eligible, reasons }) => eligible || reasons.every((one) => isTransientReason(one as Reason)),
-    )
-    return older.filter((peer) => fitting.some((one) => registry.peerOf(one.node) === peer))
   }
 
   private findHandedRequest(task: TaskId | undefined): RunRequest | undefined {

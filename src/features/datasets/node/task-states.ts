@@ -14,19 +14,12 @@ import {
 import { formatDuration } from '../../../base/values/index.ts'
 import type { Problem } from '../../../node/control/index.ts'
 import { findDatasetOwner, type Host, recordTakenDataset } from '../../../node/index.ts'
-import { readPreparationId } from '../../../queue/index.ts'
 import { describeTaskHold, type TaskRecord } from '../../../task/index.ts'
 import type { FilesService } from '../../files/index.ts'
 import { type Dataset, formatDataset, listDatasets } from '../core/dataset.ts'
 import { passTurn, type Turn } from '../core/turns.ts'
 import { isOn } from './holders.ts'
-import {
-  CONFIRM_DATASET,
-  FIND_CHECKED_TASK,
-  LIST_ENDED_TASKS,
-  TAKE_DATASET,
-  UNPIN_STATES,
-} from './messages.ts'
+import { CONFIRM_DATASET, LIST_ENDED_TASKS, TAKE_DATASET, UNPIN_STATES } from './messages.ts'
 import { ANSWER_MS_MAX } from './source.ts'
 
 export const describeOldCopy = (dataset: Dataset, ageMs: FixedDataset['ageMs']): readonly Notice[] =>
@@ -52,10 +45,6 @@ export class TaskStates {
         one.path === path && host.registry.peerOf(one.source) === (source ?? from)
       this.findTask(task, worker as PeerId, path, isNamed)
       return {}
-    })
-    rpc.handle(FIND_CHECKED_TASK, ({ task }, from) => {
-      const record = submitter.get(taskId(task))?.task.record
-      return { task: record?.attempt?.peer === from ? readPreparationId(record) : task }
     })
     rpc.handle(LIST_ENDED_TASKS, ({ tasks }) => ({
       tasks: tasks.filter((one) => submitter.get(taskId(one))?.isEnded !== false),
@@ -203,10 +192,9 @@ export class TaskStates {
     void ended.then(() => {
       this.turns.delete(task.taskId)
       for (const peer of new Set(task.record.datasets?.flatMap(({ holders = [] }) => holders as PeerId[])))
-        if (!this.host.node.features.lacks(peer, 'dataset_states'))
-          this.host.node.rpc
-            .request(peer, UNPIN_STATES, { task: task.taskId }, ANSWER_MS_MAX)
-            .catch(() => undefined)
+        this.host.node.rpc
+          .request(peer, UNPIN_STATES, { task: task.taskId }, ANSWER_MS_MAX)
+          .catch(() => undefined)
     })
     return turns
   }

@@ -4,7 +4,7 @@ import { CodedError, type PeerId, parsePeerId } from '../../../base/index.ts'
 import { buildPeerContext, findOutboundAccessError, type Host } from '../../../node/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
 import type { FilesService } from '../../files/index.ts'
-import { CONFIRM_DATASET, DESCRIBE_COPY, LIST_VERSIONS, SERVE_VERSION } from './messages.ts'
+import { CONFIRM_DATASET, LIST_VERSIONS, SERVE_VERSION } from './messages.ts'
 import { ANSWER_MS_MAX } from './source.ts'
 import { type DatasetStore, deriveKey } from './store.ts'
 import type { DatasetVersions } from './versions.ts'
@@ -17,11 +17,6 @@ export function serveVersions(
 ): void {
   const { rpc, rights } = host.node
   const context = buildPeerContext(host)
-  rpc.handle(DESCRIBE_COPY, ({ path }, from) => {
-    const key = deriveKey(from, path)
-    // A source of version 0.6 knows only the first part of a state.
-    return { state: store.find(key)?.summary.state.replace(/-.*/, ''), isFetching: versions.isFetching(key) }
-  })
   rpc.handle(LIST_VERSIONS, async ({ source, path }) => {
     const key = deriveKey(source, path)
     await versions.upgrade(key)

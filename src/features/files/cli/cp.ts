@@ -113,16 +113,9 @@ function endOf(io: Pick<CliIo, 'cwd'>, typed: string): End {
   return { node: undefined, path: `${absolutePath(io, typed)}${isContainer ? '/' : ''}` }
 }
 
-/** Whether the copy has become a folder in the target where `cp -r` would not make one. A target before 0.4 does that for `data/.` too. */
-function isNested({ path, isDot }: Source, to: End, place: string): boolean {
-  const name = posix.basename(place)
-  if (isDot) return to.path.endsWith('/') || name !== posix.basename(to.path)
-  return (
-    namesFolderContents(path) &&
-    name === posix.basename(posix.dirname(path)) &&
-    name !== posix.basename(to.path)
-  )
-}
+/** Whether the copy of `.` has become a folder in the target, where `cp -r` would not make one. */
+const isNested = ({ isDot }: Source, to: End, place: string): boolean =>
+  isDot && (to.path.endsWith('/') || posix.basename(place) !== posix.basename(to.path))
 
 async function copy(cli: Cli, from: Source, to: End): Promise<void> {
   const line = new TransferProgressLine(cli.io)
@@ -152,7 +145,7 @@ async function copy(cli: Cli, from: Source, to: End): Promise<void> {
           ...fromWarnings(event),
           ...notice('files.copied_as_folder', {
             path: isNested(from, to, event.path) ? event.path : undefined,
-            advice: from.isDot ? 'end the source with `/.`' : `update ${event.to}`,
+            advice: 'end the source with `/.`',
           }),
         ])
         return say(formatCopySummary(event, here, cli.io.now() - begunMs), 'green')

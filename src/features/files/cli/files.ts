@@ -12,7 +12,6 @@ import {
   addCommand,
   type Cli,
   canPromptUser,
-  checkNodeSupportsOptions,
   confirmWithUser,
   exitCodeOfDamage,
   listNamedParts,
@@ -145,8 +144,6 @@ async function copyResults(
     throw invalidInput('--to', 'no task', 'the id of a task: `populi files 4711 --to old`')
   if (get || deletes || (on ?? attempt) !== undefined)
     throw invalidInput('--to', to, 'a task only without --get, --delete, --on and --attempt')
-  await checkNodeSupportsOptions(cli, { '--to': to }, '0.4')
-  await checkNodeSupportsOptions(cli, { '--inputs': inputs }, '0.5')
   const task = await cli.task(name, 'own')
   if (inputs) await mentionOtherParts(cli, name, task)
   const parts = inputs ? [] : await listNamedParts(cli, name, task)
@@ -190,10 +187,7 @@ export async function listReplacedResults(cli: Cli, task: TaskView): Promise<rea
     .clientOf(FILES_CALLS)
     .replacedResults({ task: taskId })
     .catch(async (thrown: unknown) => {
-      const { code, message } = toCodedError(thrown)
-      // A node that has not been restarted since version 0.6 lacks the call.
-      if (code !== 'wire.unknown_type')
-        await cli.tell(`the folder may have other versions of the results: ${message}`)
+      await cli.tell(`the folder may have other versions of the results: ${toCodedError(thrown).message}`)
     })
   return answer?.paths.length ? answer.paths : undefined
 }
@@ -204,7 +198,6 @@ async function restoreDisplaced(cli: Cli, name: string | undefined, options: Fil
     throw invalidInput('--restore', 'no task', 'the id of a task: `populi files 4711 --restore`')
   if (get || deletes || inputs || (on ?? attempt) !== undefined)
     throw invalidInput('--restore', 'other options', 'a task, and at most --to')
-  await checkNodeSupportsOptions(cli, { '--restore': true }, '0.6')
   const task = await cli.task(name, 'own')
   const parts = await listNamedParts(cli, name, task)
   const restored = { files: 0, bytes: 0, beside: [] as string[], missing: [], displaced: [] as string[] }
@@ -296,7 +289,6 @@ async function getEarlierAttempts(cli: Cli, task: TaskDetailView): Promise<void>
 async function showResults(cli: Cli, id: TaskId, options: FilesOptions): Promise<void> {
   const { get = false, attempt, delete: deletes = false } = options
   if (get && deletes) throw invalidInput('--delete', '--get', 'one of the two')
-  await checkNodeSupportsOptions(cli, { '--attempt': attempt }, '0.3')
   const begunMs = cli.io.now()
   const asked = await resultsOf(cli, id, options)
   const detail = await cli.client.task(id)
@@ -331,7 +323,7 @@ async function showResults(cli: Cli, id: TaskId, options: FilesOptions): Promise
 async function withWholeReceipt(cli: Cli, task: TaskView): Promise<TaskView> {
   const { taskId, folder } = task
   if (folder?.home?.state !== 'home' || !isAbridged(folder.home)) return task
-  // A node of version 0.4 has only the abridged one.
+  // The abridged one serves if the result log cannot be read.
   const whole = await cli
     .clientOf(FILES_CALLS)
     .receipt({ task: taskId })

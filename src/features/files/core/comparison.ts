@@ -28,7 +28,7 @@ export interface WantedFile {
   readonly present: FileEntry | undefined
   /** The path of the `present` file, if it is not the destination path. That file is read for reusable content and never modified. */
   readonly basis?: string
-  /** The bytes of `present` after its last whole block, if they are compared too. Senders before version 0.5 cannot do that. */
+  /** The bytes of `present` after its last whole block, if they are compared too.  */
   readonly tail?: number
 }
 

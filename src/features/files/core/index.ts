@@ -115,7 +115,6 @@ export {
   encodeManifest,
   folderModeAt,
   readManifestColumns,
-  toLegacyManifest,
 } from './manifest.ts'
 export {
   groupCrowds,

@@ -12,7 +12,6 @@ const KIND = { folder: 0, file: 1, link: 2 } as const
 const KIND_BITS = 3
 const EXECUTABLE = 4
 const FRESH = 8
-/** Version 0.2 ignores the flags from here on, versions before 0.6 ignore `RESULT`, and those before 0.7 `IGNORED`. */
 const PRIVATE = 16
 const OPTIONAL = 32
 const RESULT = 64
@@ -59,12 +58,6 @@ export function encodeManifest(entries: readonly Entry[]): Uint8Array {
     ...(modes.some(Boolean) && { modes: new Uint8Array(modes.buffer) }),
     ...(linkTimes.some(Boolean) && { linkTimes: new Uint8Array(Float64Array.from(linkTimes).buffer) }),
   })
-}
-
-/** Drops the columns that versions before 0.4 reject. */
-export function toLegacyManifest(bytes: Uint8Array): Uint8Array {
-  const { kinds, texts, numbers } = decode(columnsSchema, bytes, 'manifest')
-  return encode({ kinds, texts, numbers })
 }
 
 function flagsOf(entry: Entry): number {

@@ -10,7 +10,6 @@ import { type Attempt, movesOtherFiles, type TaskRecord, uploadedFolderOf } from
 import { RUNNING_SAVE } from '../process/index.ts'
 import type { FilesContext } from './context.ts'
 import type { TreeRequest } from './messages.ts'
-import { NamedCheckpointFetcher } from './released/named-checkpoint-fetcher.ts'
 import { resultsIdOf } from './results-id.ts'
 import { releaseFiles, requestFileTree } from './tree-requests.ts'
 
@@ -21,7 +20,6 @@ type SavesTree = Extract<TreeRequest, { kind: 'complete' }>
 
 export class CheckpointFetcher {
   private readonly init: FilesContext
-  private readonly byName: NamedCheckpointFetcher
   /** The download in progress for each task id. A task has at most one. */
   private readonly busy = new Map<string, Promise<void>>()
   /** By waiting task: the attempt whose last checkpoints were requested. */
@@ -31,7 +29,6 @@ export class CheckpointFetcher {
 
   constructor(init: FilesContext) {
     this.init = init
-    this.byName = new NamedCheckpointFetcher(init)
   }
 
   start(): void {
@@ -46,7 +43,7 @@ export class CheckpointFetcher {
       ? record.attempt
       : earlier.findLast(({ outcome }) => outcome?.files !== undefined)
     const isNewest = last !== undefined && (last.number ?? 0) >= (folder?.checkpoint?.attempt ?? 0)
-    if (isNewest && !this.init.node.features.lacks(last.peer, 'live_results')) await this.fetch(record, last)
+    if (isNewest) await this.fetch(record, last)
   }
 
   private poll(): void {
@@ -62,7 +59,6 @@ export class CheckpointFetcher {
         void this.catchUp(record)
       }
     }
-    this.byName.forgetAllBut(running)
     for (const task of this.fetchedSaves.keys()) if (!running.has(task)) this.fetchedSaves.delete(task)
   }
 
@@ -93,15 +89,12 @@ export class CheckpointFetcher {
     const execution = resultsIdOf(record, attempt)
     const tree = { kind: 'complete', execution, below } as const
     const request = { task, partOf, below, attempts: { first: number, last: number } }
-    const newest = node.features.lacks(peer, 'live_results')
-      ? await this.byName.fetch(task, peer, execution)
-      : await requestFileTree(this.init, peer, tree).then(async ({ from, save }) => {
-          // In this order, a log never ends before its checkpoint.
-          const hasOthers = save !== undefined && (await this.fetchOthers(record, peer, tree, save))
-          return client
-            .call('syncCheckpoints', { ...request, from, hasOthers, isFirst: !folder?.checkpoint })
-            .finally(() => releaseFiles(this.init, peer, tree))
-        })
+    const { from, save } = await requestFileTree(this.init, peer, tree)
+    // In this order, a log never ends before its checkpoint.
+    const hasOthers = save !== undefined && (await this.fetchOthers(record, peer, tree, save))
+    const newest = await client
+      .call('syncCheckpoints', { ...request, from, hasOthers, isFirst: !folder?.checkpoint })
+      .finally(() => releaseFiles(this.init, peer, tree))
     if (!newest) return
     const checkpoint = { path: `${below}/${newest}`, atUnixMs: clock.wall(), attempt: number }
     const submission = node.submitter.unfinished().find((one) => one.task.record.taskId === task)

@@ -1,6 +1,6 @@
 /** Resolves node names, and checks the access to files between two nodes. */
 
-import { CodedError, type PeerId } from '../../../base/index.ts'
+import type { CodedError, PeerId } from '../../../base/index.ts'
 import { findMatchingName } from '../../../base/values/index.ts'
 import {
   createNoSuchNodeError,
@@ -20,13 +20,12 @@ export function resolvePeer(context: FilesContext, typed: string | undefined): P
   return peer
 }
 
-/** Checks that files can be exchanged with `peer`. @throws CodedError `files.off_here`, `files.barred`, `files.too_old`, `net.peer_unreachable` */
+/** Checks that files can be exchanged with `peer`. @throws CodedError `files.off_here`, `files.barred`, `net.peer_unreachable` */
 export function requireUsablePeer(context: FilesContext, peer: PeerId): void {
-  const { transport, node, nameOf } = context
+  const { transport } = context
   requireAccessTo(context, peer, false)
   if (peer === transport.self) return
   if (!transport.canReach(peer)) throw context.rpc.buildUnreachableError(peer)
-  if (node.features.lacks(peer, 'files')) throw new CodedError('files.too_old', { node: nameOf(peer) })
 }
 
 /** @param isOpen whether the access is in progress. @throws CodedError `files.off_here`, `files.barred` */

@@ -257,7 +257,6 @@ class FilesStep implements AttemptStep {
       const { lacking = [] } = this.locale ?? (await provideLocale(this.parts, this.init.record)) ?? {}
       const files = await this.storeFiles({ ...outcome, ...end }, this.unwanted.signal)
       if (files === undefined) return {}
-      // A submitter before version 0.7 ignores these causes.
       const stays = [
         ...lacking.map((path) => ({ path, because: 'locale' })),
         ...((await findLeft?.()) ?? []),

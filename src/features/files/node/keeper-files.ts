@@ -3,11 +3,9 @@
 import {
   CodedError,
   type Conflict,
-  combineReceipts,
   LIMITS,
   type NodeId,
   type PeerId,
-  type Receipt,
   rangesOfTask,
   type TaskId,
   toCodedError,
@@ -19,7 +17,6 @@ import type { FilesOpRequest, FilesOpResult } from '../process/index.ts'
 import type { FilesContext } from './context.ts'
 import type { FolderTask } from './earlier-task-warnings.ts'
 import type { TreeRequest } from './messages.ts'
-import { downloadGathered } from './released/gathered-results.ts'
 import { type ReportProgress, releaseFiles, releaseFilesAndWait, requestFileTree } from './tree-requests.ts'
 import { qualifyFolderId } from './worker-files.ts'
 
@@ -28,10 +25,7 @@ interface Upload {
   readonly taskId: TaskId
   readonly workspace: string
   readonly name: string
-  readonly spared: readonly string[]
   readonly wanted: readonly string[]
-  /** `true`: the keeper stores a snapshot for this task. `false`: it updates one copy of the owner's folder, as in version 0.3. */
-  readonly isSnapshot: boolean
 }
 
 export class KeeperFiles {
@@ -59,7 +53,7 @@ export class KeeperFiles {
 
   /** On the keeper: fetches a task's folder from its owner and calls `use` with the local path. Cleanup skips the folder until `use` settles. */
   async receive<Result>(
-    { owner, taskId, workspace, name, spared, wanted, isSnapshot }: Upload,
+    { owner, taskId, workspace, name, wanted }: Upload,
     report: ReportProgress,
     signal: AbortSignal,
     use: (folder: string) => Promise<Result>,
@@ -70,9 +64,11 @@ export class KeeperFiles {
     this.updating.add(copy)
     try {
       const { from } = await requestFileTree(this.init, owner, tree)
-      const { folder } = await (isSnapshot
-        ? client.call('receiveSnapshot', { task: taskId, copy, name, from, wanted }, { report, signal })
-        : client.call('updateKeeperCopy', { copy, name, from, spared, wanted }, { report, signal }))
+      const { folder } = await client.call(
+        'receiveSnapshot',
+        { task: taskId, copy, name, from, wanted },
+        { report, signal },
+      )
       releaseFiles(this.init, owner, tree)
       return await use(folder)
     } finally {
@@ -83,18 +79,14 @@ export class KeeperFiles {
   /**
    * Downloads the results that a keeper holds for `folder`.
    * @param task the task to which they are attributed.
-   * @returns the tasks that have made them. A keeper of version 0.3 does not say that, and its results get one receipt together.
+   * @returns the tasks that have made them.
    * @throws CodedError
    */
   async download(
     keeper: { readonly peer: PeerId; readonly name: NodeId },
-    {
-      task,
-      folder,
-      isSnapshot,
-    }: { readonly task: TaskId; readonly folder: string; readonly isSnapshot: boolean },
+    { task, folder }: { readonly task: TaskId; readonly folder: string },
     report: ReportProgress,
-  ): Promise<{ makers: ReadonlySet<string>; gathered: Receipt }> {
+  ): Promise<ReadonlySet<string>> {
     const { client } = this.init
     const workspace = hashFolderPath(folder)
     const request = { task, folder, node: keeper.name, label: KEEPER_CONFLICT_LABEL }
@@ -103,24 +95,18 @@ export class KeeperFiles {
         const isGone = toCodedError(thrown).code === 'files.forgotten'
         throw isGone ? new CodedError('files.copy_gone', { node: keeper.name, taskId: task }) : thrown
       })
-    const release = (tree: TreeRequest): Promise<unknown> => releaseFilesAndWait(this.init, keeper.peer, tree)
     const makers = new Set<string>()
-    if (!isSnapshot)
-      return {
-        makers,
-        gathered: await downloadGathered({ client, open, release, report }, workspace, request),
-      }
     let after: string | undefined
     for (let round = 0; round < LIMITS.loggedResultsMax; round++) {
       const tree = { kind: 'pending', workspace, after } as const
       const { from } = await open(tree)
       const came = await client.call('downloadPendingResult', { ...request, from }, { report })
-      await release(tree)
+      await releaseFilesAndWait(this.init, keeper.peer, tree)
       if (came === null) break
       after = came.id
       makers.add(came.task)
     }
-    return { makers, gathered: combineReceipts([]) }
+    return makers
   }
 
   readReceipt(request: FilesOpRequest<'readReceipt'>): Promise<FilesOpResult<'readReceipt'>> {

@@ -20,11 +20,8 @@ export class LastCheckpoints {
   }
 
   async untilFetched(execution: string, submitter: PeerId): Promise<void> {
-    const { scheduler, logger, transport, node } = this.init
-    const canFetch = (): boolean =>
-      submitter !== transport.self &&
-      transport.isConnected(submitter) &&
-      !node.features.lacks(submitter, 'live_results')
+    const { scheduler, logger, transport } = this.init
+    const canFetch = (): boolean => submitter !== transport.self && transport.isConnected(submitter)
     if (!this.isNodeStopping || !canFetch()) return
     const until = scheduler.now() + LIMITS.lastCheckpointMsMax
     this.awaited.set(execution, 'unasked')

@@ -38,14 +38,10 @@ const locateRequest = z.object({
 })
 export type LocateRequest = z.output<typeof locateRequest>
 
-const checkpointsAnswer = z.object({
-  settled: z.array(z.object({ name, stamp: z.string().max(LIMITS.idBytesMax) })).max(LIMITS.checkpointsMax),
-})
-
-/** The hello of a transfer, or the reply to it. Nodes before version 0.5 ignore both. */
+/** The hello of a transfer, or the reply to it.  */
 const opening = bytesSchema.refine(({ length }) => length <= LIMITS.inlineOpeningBytesMax).optional()
 
-/** Asks for the files outside `--checkpoint` instead. Only a node whose answer has `save` or `hasOthers` knows this. */
+/** Asks for the files outside `--checkpoint` instead.  */
 const others = z.literal(true).optional()
 
 const treeRequest = z.discriminatedUnion('kind', [
@@ -65,12 +61,8 @@ const treeRequest = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('made'), execution: id }),
   /** The complete checkpoints of an execution. */
   z.object({ kind: z.literal('complete'), execution: id, below: inside, others }),
-  /** Version 0.2: one checkpoint of a running execution on the serving node. */
-  z.object({ kind: z.literal('checkpoint'), execution: id, name }),
   /** The checkpoints that the serving node stores for a task that it submitted. */
   z.object({ kind: z.literal('checkpoints'), task: id, others }),
-  /** The results that a keeper has collected in its copy of the requester's folder. On release, `hash` confirms what was downloaded. */
-  z.object({ kind: z.literal('gathered'), workspace: id, hash: id.optional() }),
   /** A file or folder on the serving node. `copy` is the id of the `populi cp` operation. */
   z.object({ kind: z.literal('path'), path, copy: id }),
 ])
@@ -129,10 +121,8 @@ export const ROLES_BY_TREE_KIND = {
   checkpoints: EXECUTING_ROLES,
   /** The results and checkpoints of a task, for its submitter. */
   held: SUBMITTING_ROLES,
-  checkpoint: SUBMITTING_ROLES,
   made: SUBMITTING_ROLES,
   complete: SUBMITTING_ROLES,
-  gathered: ADMIN,
   pending: ADMIN,
   /** Any file, for `populi cp`. */
   path: ADMIN,
@@ -153,7 +143,7 @@ export const RELEASE_FILE_TREE = peerRequest('files.release', {
   input: treeRequest,
   output: EMPTY_OBJECT_SCHEMA,
 })
-/** Asks a worker to count results that it has reported as uncollected. Older workers report none such. */
+/** Asks a worker to count results that it has reported as uncollected.  */
 export const COLLECT_RESULTS = peerRequest('files.collect', {
   roles: SUBMITTING_ROLES,
   isIdempotent: true,
@@ -165,12 +155,6 @@ export const LOCATE_TASK_PATH = peerRequest('files.locate', {
   roles: ADMIN,
   input: locateRequest,
   output: z.object({ path }),
-})
-/** Lists checkpoints. Used only if the worker or the submitter runs version 0.2. */
-export const LIST_CHECKPOINTS = peerRequest('files.checkpoints', {
-  roles: SUBMITTING_ROLES,
-  input: z.object({ execution: id }),
-  output: checkpointsAnswer,
 })
 /** Sent to the target node of `populi cp`. Repeating the request polls the progress. */
 export const START_OR_POLL_COPY = peerRequest('files.copy', {

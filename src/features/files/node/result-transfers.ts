@@ -95,11 +95,7 @@ export class ResultTransfers {
   /** Downloads the newest attempt's partial or unreported files. The worker keeps its copy. @returns `undefined` when it has none. */
   async downloadInterim(record: TaskRecord, report: ReportProgress): Promise<DownloadState | undefined> {
     const attempt = requireAttempt(record)
-    const { peer, nodeId: node } = attempt
-    if (this.init.node.features.lacks(peer, 'live_results')) {
-      if (record.state === 'running') throw new CodedError('files.needs_update', { node })
-      return undefined
-    }
+    const { peer } = attempt
     const execution = resultsIdOf(record, attempt)
     const ask = (kind: 'made' | 'held') =>
       requestFileTree(this.init, peer, { kind, execution }).catch(unlessForgotten)

@@ -1,6 +1,5 @@
 /** Serves this node's files to the workers of its tasks, to the submitters of tasks that ran here, and to `populi cp`. */
 
-import { join } from 'node:path'
 import { CodedError, type PeerId, type TaskId, taskId, toCodedError } from '../../../base/index.ts'
 import { isFinal, type TaskRecord, uploadedFolderOf } from '../../../task/index.ts'
 import { isOfAllAttempts } from '../core/index.ts'
@@ -10,7 +9,6 @@ import type { KeeperFiles } from './keeper-files.ts'
 import type { LastCheckpoints } from './last-checkpoints.ts'
 import {
   COLLECT_RESULTS,
-  LIST_CHECKPOINTS,
   type PathRequest,
   RELEASE_FILE_TREE,
   ROLES_BY_TREE_KIND,
@@ -48,16 +46,7 @@ export function serveFiles(init: ServedFilesInit): void {
     const isWorker = !isFinal(state) && attempt?.peer === from && folder !== undefined
     if (!isWorker) throw new CodedError('task.ended', { taskId: tree.task })
   }
-  const checkpointTree = ({
-    execution,
-    name,
-  }: Extract<TaskTree, { kind: 'checkpoint' }>): FileTreeDescriptor => {
-    const { folder, within } = workerFiles.checkpointsOf(execution) ?? {}
-    if (folder === undefined) throw new CodedError('files.forgotten', { id: execution })
-    return { kind: 'path', path: join(folder, name), ...(within !== undefined && { within }) }
-  }
   const describe = (tree: TaskTree, from: PeerId): FileTreeDescriptor => {
-    if (tree.kind === 'checkpoint') return checkpointTree(tree)
     if (tree.kind === 'checkpoints' && tree.others)
       return {
         kind: 'others',
@@ -99,11 +88,6 @@ export function serveFiles(init: ServedFilesInit): void {
     return opening ? { ...answer, opening: Buffer.from(opening, 'base64') } : answer
   })
 
-  rpc.handle(LIST_CHECKPOINTS, async ({ execution }) => {
-    const folder = workerFiles.checkpointsOf(execution)?.folder
-    return { settled: folder === undefined ? [] : await client.call('listSettledCheckpoints', { folder }) }
-  })
-
   rpc.handle(RELEASE_FILE_TREE, async (tree, from) => {
     if (tree.kind === 'path') {
       await paths.release(from, tree)
@@ -112,11 +96,6 @@ export function serveFiles(init: ServedFilesInit): void {
     refuseRole(from, tree.kind)
     const id = served.get(keyOf(tree, from))
     served.delete(keyOf(tree, from))
-    if (tree.kind === 'gathered' && tree.hash !== undefined)
-      await client.call('recordDownloaded', {
-        copy: qualifyFolderId(from, tree.workspace),
-        hash: tree.hash,
-      })
     if (id !== undefined) await client.stopServing(id)
     if (tree.kind === 'complete' && !tree.others) lastCheckpoints.onReleased(tree.execution)
     // Only results are deleted on release. The record of an uploaded folder is still needed to download the task's results.
@@ -127,8 +106,7 @@ export function serveFiles(init: ServedFilesInit): void {
 
 type TaskTree = Exclude<TreeRequest, PathRequest>
 
-function plain(tree: Exclude<TaskTree, { kind: 'checkpoint' | 'ahead' }>, from: PeerId): FileTreeDescriptor {
-  if (tree.kind === 'gathered') return { kind: 'gathered', copy: qualifyFolderId(from, tree.workspace) }
+function plain(tree: Exclude<TaskTree, { kind: 'ahead' }>, from: PeerId): FileTreeDescriptor {
   if (tree.kind === 'pending')
     return { kind: 'pending', copy: qualifyFolderId(from, tree.workspace), after: tree.after }
   if (tree.kind === 'sent') return { kind: 'sent', task: tree.task, isForKeeper: true }
@@ -137,4 +115,4 @@ function plain(tree: Exclude<TaskTree, { kind: 'checkpoint' | 'ahead' }>, from: 
 
 /** The key of a served tree. It includes the peer, so a node can release only its own trees, even after the task has ended. */
 const keyOf = (tree: TaskTree, from: PeerId): string =>
-  JSON.stringify([from, tree.kind === 'checkpoint' || tree.kind === 'ahead' ? tree : plain(tree, from)])
+  JSON.stringify([from, tree.kind === 'ahead' ? tree : plain(tree, from)])

@@ -12,7 +12,6 @@ import {
 } from '../../../base/index.ts'
 import { buildTaskView, type Submission, sleep } from '../../../node/index.ts'
 import {
-  commandOf,
   isDownloadExpected,
   listSharedAttempts,
   movesOtherFiles,
@@ -49,9 +48,9 @@ export class TaskInputs {
   /** @param ended executions that have finished on the worker. Their end reports are awaited first, so that their results are included. */
   async serve(task: TaskId, worker: PeerId, ended: readonly string[] = []): Promise<ServeAnswer> {
     const { client, node, keeperFiles } = this.init
-    const { submitter, features } = node
+    const { submitter } = node
     const { record } = submitter.find(task).task
-    const { partOf, work, folder, attempt } = record
+    const { partOf, work, folder } = record
     // A member that was offered in advance overlaps the others of its array, and does not wait for their results.
     const isAhead =
       partOf !== undefined && record.isFiller === true && submitter.overbookingOf(partOf) !== undefined
@@ -73,14 +72,9 @@ export class TaskInputs {
       round,
       reader: worker,
     })
-    const { shared } = uploadedFolderOf(work) ?? {}
     const files =
       lacking[0] &&
       `the results of the earlier ${lacking.length === 1 ? 'task' : 'tasks'} ${formatFirstFew(lacking)}`
-    const effect =
-      shared && features.lacks(worker, 'shared_folders')
-        ? ' for --shared-folder, and gives each member a copy of its own'
-        : undefined
     notices.push(
       ...warnAboutLeftFiles(before, folder?.path),
       ...notice('files.results_missing', {
@@ -88,10 +82,6 @@ export class TaskInputs {
         files,
         advice: 'they have not been downloaded',
       }),
-      ...notice('files.old_node', { node: attempt?.nodeId, effect }),
-      ...(commandOf(work)?.environment?.packages && features.lacks(worker, 'environments')
-        ? notice('environment.old_node', { node: attempt?.nodeId })
-        : []),
     )
     const { restart, ...resumed } = await this.planRestart(record, worker)
     for (const id of [task, partOf ?? []].flat())
@@ -106,7 +96,7 @@ export class TaskInputs {
     record: TaskRecord,
     worker: PeerId,
   ): Promise<Pick<ServeAnswer, 'resumes' | 'hasOthers'> & { restart: Notice[] }> {
-    const { client, node, catchUp } = this.init
+    const { client, catchUp } = this.init
     const { taskId: task, work, attempt, earlier, starts, demand } = record
     const { checkpoint, shared } = uploadedFolderOf(work) ?? {}
     if (checkpoint !== undefined) await catchUp(record)
@@ -117,9 +107,7 @@ export class TaskInputs {
       !isHere && movesOtherFiles(record)
         ? await client.call('describeOtherFiles', { task, below: checkpoint ?? '' })
         : null
-    const isTaken = stored !== null && !node.features.lacks(worker, 'other_files')
-    const isWhole =
-      isHere || (stored?.isCurrent === true && stored.withheld.length === 0 && (isTaken || !stored.hasAny))
+    const isWhole = isHere || (stored?.isCurrent === true && stored.withheld.length === 0)
     const fetching =
       last && last.home === undefined && last.outcome?.files?.files !== 0
         ? `\`populi files ${task} --get --attempt ${last.number}\` fetches them from ${last.nodeId}`
@@ -130,10 +118,9 @@ export class TaskInputs {
         ? `with its checkpoints${isWhole ? ' and its other files' : ''}`
         : `without the files of its last attempt${fetching && last?.outcome?.files ? `; ${fetching}` : ''}`
     const isTold = starts > 0 && shared === undefined && !isServer && !(isWhole && last?.outcome?.isPreempted)
-    const lacking =
-      isTaken && stored.isCurrent
-        ? `these files of the last one: ${formatFirstFew(stored.withheld)}`
-        : 'whatever the last one wrote outside --checkpoint'
+    const lacking = stored?.isCurrent
+      ? `these files of the last one: ${formatFirstFew(stored.withheld)}`
+      : 'whatever the last one wrote outside --checkpoint'
     const restart = [
       ...notice('files.restarted', {
         task: record.name ?? `task ${task}`,
@@ -146,7 +133,7 @@ export class TaskInputs {
       }),
     ]
     if (isHere) return { restart, resumes: resultsIdOf(record, last) }
-    return { restart, ...(isTaken && stored.hasAny && { hasOthers: true }) }
+    return { restart, ...(stored?.hasAny && { hasOthers: true }) }
   }
 
   private async untilReported(execution: string, isAwaited: Filter): Promise<void> {

@@ -70,8 +70,6 @@ export class TaskPaths {
     // A trailing slash means "copy into this folder".
     const end = /(^|\/)\.{0,2}$/.test(typed) ? '/' : ''
     if (files === undefined) return { node, path: `${cwd}/${typed}` }
-    if (this.context.node.features.lacks(peer, 'live_results'))
-      throw new CodedError('files.needs_update', { node })
     const path = posix.join(files.inside ?? '', typed)
     if (/^\.\.\/?$|^\.\.\/\.\.(\/|$)/.test(path))
       throw invalidInput('path', typed, 'a path in the folder of the task')

@@ -36,7 +36,7 @@ import {
   type WorkerTask,
 } from '../../../task/index.ts'
 import { ALL_ATTEMPTS_LABEL } from '../core/index.ts'
-import { type SyncedCopy, staysInsideFolder } from '../process/index.ts'
+import type { SyncedCopy } from '../process/index.ts'
 import { EarlySetups } from './early-setups.ts'
 import type { LastCheckpoints } from './last-checkpoints.ts'
 import { OwedResults, type OwedResultsInit } from './owed-results.ts'
@@ -82,8 +82,6 @@ interface Attempt {
   readonly folderId: string
   /** The key of its server. */
   readonly server: string | undefined
-  /** Its submitter is no admin, and may read only inside the copy. */
-  readonly isConfined: boolean
   readonly checkpoint: string | undefined
   copy?: Pick<SyncedCopy, 'folder' | 'git' | 'keep' | 'copies' | 'remembered' | 'beganUnixMs'>
   stopSaving?: StopTimer
@@ -392,14 +390,6 @@ export class WorkerFiles {
     return [...this.attempts.values()].find((one) => one.results === results)
   }
 
-  /** The checkpoint folder of a running execution, and the folder that its submitter may not leave. */
-  checkpointsOf(execution: string): { folder: string; within?: string } | undefined {
-    const { copy, checkpoint, isConfined } = this.findAttempt(execution) ?? {}
-    if (copy === undefined || checkpoint === undefined) return undefined
-    if (isConfined && !staysInsideFolder(copy.folder, checkpoint)) return undefined
-    return { folder: join(copy.folder, checkpoint), ...(isConfined && { within: copy.folder }) }
-  }
-
   readSavedUnixMs(record: WorkerTask): number | undefined {
     return this.attempts.get(executionIdOf(record))?.savedUnixMs
   }
@@ -542,7 +532,6 @@ export class WorkerFiles {
       results: resultsIdOf(record, record),
       folderId: this.folderIdOf(record),
       server: this.serverOf(record),
-      isConfined: !this.init.registry.isAdmin(record.submitter),
       checkpoint,
     }
     this.attempts.set(executionIdOf(record), attempt)

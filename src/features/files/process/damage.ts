@@ -45,7 +45,7 @@ interface ServedResults {
 }
 
 /**
- * Gives damaged results names such as `model.from-power-cut.pt`. The sender does it, so that receivers of every version keep their files.
+ * Gives damaged results names such as `model.from-power-cut.pt`. So they replace no file of the receiver.
  * @param remains where the rest of each damaged result is, by its path.
  */
 export function renameDamaged(tree: ServedResults, remains: ReadonlyMap<string, string>): ServedResults {

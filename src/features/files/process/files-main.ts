@@ -14,7 +14,7 @@ import type { FilesIpcRequest, FilesIpcResponse } from './protocol.ts'
 import type { FilesOperationContext } from './transfer/transfer.ts'
 
 const [folder, node, nodeVersion] = process.argv.slice(2)
-// A node that was running during an upgrade starts the new program, which would misread its calls. Nodes before 0.7 pass no version.
+// A node that was running during an upgrade starts the new program, which would misread its calls.
 if (nodeVersion !== readInstalledVersion()) {
   process.stderr.write('another version was installed while the node ran; type `populi service restart`')
   process.exit(1)

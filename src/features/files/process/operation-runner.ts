@@ -7,7 +7,6 @@ import { present } from '../../../base/index.ts'
 import { mapDiskError } from './disk.ts'
 import { buildCopyOperations } from './operations/copies.ts'
 import { buildDownloadOperations } from './operations/downloads.ts'
-import { buildReleasedOperations } from './operations/released.ts'
 import { buildSnapshotOperations } from './operations/snapshots.ts'
 import { buildStorageOperations } from './operations/storage.ts'
 import { buildTransferOperations } from './operations/transfers.ts'
@@ -22,7 +21,6 @@ const buildOperations = (parts: FilesParts) => ({
   ...buildDownloadOperations(parts),
   ...buildTransferOperations(parts),
   ...buildStorageOperations(parts),
-  ...buildReleasedOperations(parts),
 })
 
 type Operations = ReturnType<typeof buildOperations>

@@ -10,8 +10,6 @@ export const servedTreeAccessSchema = z.strictObject({
   id: z.string().regex(/^[\w-]{1,64}$/),
   port: z.int().min(1).max(65_535),
   key: z.string().regex(/^[\w-]{43}$/),
-  /** The version of the transfer protocol. Absent: 1. */
-  version: z.int().positive().optional(),
 })
 export type ServedTreeAccess = z.infer<typeof servedTreeAccessSchema>
 

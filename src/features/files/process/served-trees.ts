@@ -8,7 +8,7 @@ import type { FilesParts } from './parts.ts'
 import type { ServedTreeAccess } from './protocol.ts'
 import { setDamagedCheckpointsAside } from './released/checkpoints.ts'
 import { nextPendingResultTree } from './store/keeper-store.ts'
-import { buildTreeFromPath, confinedPathTree } from './transfer/path-tree.ts'
+import { buildTreeFromPath } from './transfer/path-tree.ts'
 import type { ServedTree, TreeSource } from './transfer/served-tree.ts'
 
 /** A task's input folder. With `isForKeeper`, only the snapshot, without other commands' results on top. */
@@ -36,13 +36,11 @@ export type FileTreeDescriptor =
   | { kind: 'checkpoints'; task: string }
   /** The other files that belong to those. */
   | { kind: 'others'; task: string; below: string }
-  /** The results in a keeper's copy that the owner of the folder does not have yet. */
-  | { kind: 'gathered'; copy: string }
   | { kind: 'dataset'; path: string; reader: string }
   /** A worker's version of a data set. */
   | { kind: 'version'; path: string; reader: string }
-  /** A file or folder for `populi cp`. Links may not lead outside `within`, if set. Each `reader` gets a separate access key. */
-  | { kind: 'path'; path: string; within?: string | undefined; reader?: string | undefined }
+  /** A file or folder for `populi cp`.  Each `reader` gets a separate access key. */
+  | { kind: 'path'; path: string; reader?: string | undefined }
 
 export class ServedTrees {
   private readonly parts: FilesParts
@@ -103,9 +101,7 @@ export class ServedTrees {
   /** Returns a function that lists the tree for each transfer. */
   private sourceOf(tree: FileTreeDescriptor, name: string): TreeSource {
     const { folders, outgoing } = this.parts
-    // A worker of version 0.2 (protocol 1) does not retry when a file has changed, so the snapshot is refreshed first.
-    if (tree.kind === 'sent')
-      return (hello) => folders.of(tree, hello.version === 1).serve(hello, tree.isForKeeper === true)
+    if (tree.kind === 'sent') return (hello) => folders.of(tree).serve(hello, tree.isForKeeper === true)
     return ({ has }) => {
       const served = this.listings.get(name) ?? this.list(tree)
       this.listings.delete(name)
@@ -115,7 +111,7 @@ export class ServedTrees {
   }
 
   private list(tree: Exclude<FileTreeDescriptor, TaskInputs>): ServedTree {
-    const { copies, copyTrees, checkpoints, store, keeperCopies } = this.parts
+    const { copies, copyTrees, checkpoints, store } = this.parts
     switch (tree.kind) {
       case 'held':
         return copyTrees.heldTree(tree.execution)
@@ -133,20 +129,16 @@ export class ServedTrees {
         return checkpoints.otherFilesTree(tree)
       case 'pending':
         return nextPendingResultTree(store, tree.copy, tree.after)
-      case 'gathered':
-        return keeperCopies.gathered(tree.copy)
       case 'dataset':
         return buildDatasetTree(tree.path)
       case 'version':
         return buildVersionTree(tree.path)
       case 'path':
-        return tree.within === undefined
-          ? buildTreeFromPath(
-              tree.path,
-              [],
-              copies.list().some((copy) => isAmongHardLinks(copy, tree.path)),
-            )
-          : confinedPathTree(tree.within, tree.path)
+        return buildTreeFromPath(
+          tree.path,
+          [],
+          copies.list().some((copy) => isAmongHardLinks(copy, tree.path)),
+        )
     }
   }
 

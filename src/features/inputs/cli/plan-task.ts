@@ -2,13 +2,7 @@
 
 import { existsSync } from 'node:fs'
 import { join, relative, resolve } from 'node:path'
-import {
-  invalidInput,
-  isAtOrBelow,
-  isErrorWithCode,
-  OUTSIDE_FOLDER,
-  readOutsidePaths,
-} from '../../../base/index.ts'
+import { invalidInput, isAtOrBelow, OUTSIDE_FOLDER, readOutsidePaths } from '../../../base/index.ts'
 import {
   absolutePath,
   buildRunRequest,
@@ -88,11 +82,7 @@ export async function planTask(cli: Cli, flags: InputFlags, argv: readonly strin
     cli.inputs = { covers: () => false, sections: [], rows: [], findHint }
     return flags
   }
-  const plan = await planner.planWithAnswers().catch((thrown: unknown) => {
-    // The running node is of an older version.
-    if (!isErrorWithCode(thrown, 'wire.unknown_type')) throw thrown
-  })
-  if (plan === undefined) return flags
+  const plan = await planner.planWithAnswers()
   const { rows, facts, untrusted } = plan
   const covered = rows.filter((row) => row.found && !facts.isForUntrusted && isAccountedFor(row))
   cli.inputs = {

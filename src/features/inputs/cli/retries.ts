@@ -2,13 +2,7 @@
 
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import {
-  isErrorWithCode,
-  looksLikeCredential,
-  type Notice,
-  notice,
-  readOutsidePaths,
-} from '../../../base/index.ts'
+import { looksLikeCredential, type Notice, notice, readOutsidePaths } from '../../../base/index.ts'
 import { type Cli, type CliFeature, resolveHomeFolder, resolveTaskVariables } from '../../../cli/index.ts'
 import type { TaskView } from '../../../node/control/index.ts'
 import { FILES_CALLS } from '../../files/spec.ts'
@@ -76,11 +70,7 @@ export const readRetryVariables: NonNullable<CliFeature['readRetryVariables']> =
   const { folder, argv: oldArgv } = await cli.client.task(task)
   if (folder === undefined || folder.isCopy || !existsSync(folder.path)) return undefined
   const runs = cli.clientOf(RUN_CALLS)
-  const submitted = await runs.variables({ task }).catch((thrown: unknown) => {
-    // The running node is of an older version.
-    if (!isErrorWithCode(thrown, 'wire.unknown_type')) throw thrown
-  })
-  const { env, secrets, exported } = submitted ?? {}
+  const { env, secrets, exported } = await runs.variables({ task })
   if (exported === undefined) return undefined
   const { path, inside = '' } = folder
   const argv = changes?.argv ?? oldArgv

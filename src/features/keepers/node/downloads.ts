@@ -87,27 +87,22 @@ export class KeeperResultDownloader {
   now({ folder, keeper, taskId }: HandOverRecord): Promise<boolean> {
     if (folder === undefined) return Promise.resolve(true)
     const { files, handOvers, scheduler } = this.init
-    const { path, isSnapshot = false } = folder
+    const { path } = folder
     return this.inTurn(path, async () => {
       const entries = handOvers
         .all()
         .filter((entry) => entry.folder?.path === path && entry.keeper.peer === keeper.peer)
       if (entries.some(isAwaitingKeeperReply)) return false
       try {
-        const { makers, gathered } = await files.download(
-          keeper,
-          { task: taskId, folder: path, isSnapshot },
-          (moved) => handOvers.moved.set(taskId, { way: 'home', ...moved }),
+        const makers = await files.download(keeper, { task: taskId, folder: path }, (moved) =>
+          handOvers.moved.set(taskId, { way: 'home', ...moved }),
         )
         this.failedAt.delete(path)
         // A result can arrive before the keeper has reported it. The report then leads here again, and finds it in the log.
-        for (const entry of entries.filter((one) => (one.folder?.isSnapshot ?? false) === isSnapshot)) {
+        for (const entry of entries) {
           const tasks = rangesOfTask(entry.task)
-          const isMaker = isSnapshot
-            ? [...makers].some((id) => includesTask(tasks, id))
-            : entry.state === 'kept' && gathered.files > 0
-          if (isMaker || entry.taskId === taskId || hasNewResults(entry))
-            await this.record(entry, gathered, isMaker)
+          const isMaker = [...makers].some((id) => includesTask(tasks, id))
+          if (isMaker || entry.taskId === taskId || hasNewResults(entry)) await this.record(entry, isMaker)
         }
       } catch (thrown) {
         this.failedAt.set(path, scheduler.now())
@@ -129,19 +124,17 @@ export class KeeperResultDownloader {
   }
 
   /** Brings a record up to date with the result log. An array's receipt is only extended, so that its members do not cost more and more. */
-  private async record(entry: HandOverRecord, gathered: Receipt, isMaker: boolean): Promise<void> {
+  private async record(entry: HandOverRecord, isMaker: boolean): Promise<void> {
     const { files, handOvers, clock } = this.init
     const { taskId, task, folder } = entry
     if (folder === undefined) return
-    const { path, isSnapshot, home = EMPTY_RECEIPT } = folder
+    const { path, home = EMPTY_RECEIPT } = folder
     const since = task.array ? folder.revision : undefined
-    const logged = isSnapshot
-      ? await files.readReceipt({ folder: path, tasks: rangesOfTask(task), since })
-      : null
-    const lost = isSnapshot && logged === null && hasNewResults(entry) ? await files.listLost(path, task) : []
+    const logged = await files.readReceipt({ folder: path, tasks: rangesOfTask(task), since })
+    const lost = logged === null && hasNewResults(entry) ? await files.listLost(path, task) : []
     const came = logged
       ? { ...logged.receipt, beside: logged.receipt.beside.map((one) => ({ ...one, task: taskId })) }
-      : { ...gathered, beside: [...lost, ...gathered.beside] }
+      : { ...EMPTY_RECEIPT, beside: lost }
     const receipt = abridgeReceipt(logged && since === undefined ? came : combineReceipts([home, came]))
     const atUnixMs = isMaker || hasNewResults(entry) ? clock.wall() : folder.home?.atUnixMs
     await handOvers.change(taskId, (now) => ({

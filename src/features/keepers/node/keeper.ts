@@ -215,14 +215,9 @@ export class Keeper {
     if (folder === undefined) return void (await submit(own))
     if (offer.files === undefined || files === undefined)
       throw new CodedError('wire.unknown_type', { what: 'option', got: 'folder' })
-    const { workspace, wanted, isSnapshot = false } = offer.files
-    const spared = submitter.unfinished().flatMap(({ task: { record } }) => {
-      const uploaded = uploadedFolderOf(record.work)
-      const isSameFolder = uploaded?.owner === owner && uploaded.workspace === workspace
-      return isSameFolder ? [...(record.folder?.also ?? []), uploaded.checkpoint ?? []].flat() : []
-    })
+    const { workspace, wanted } = offer.files
     const { signal } = deciding.withdrawal
-    const upload = { owner, taskId, workspace, name: folder.path, spared, wanted, isSnapshot }
+    const upload = { owner, taskId, workspace, name: folder.path, wanted }
     const report = (moved: FilesProgress): void => void Object.assign(deciding, { moved })
     const submitFrom = async (path: string): Promise<void> => {
       if (signal.aborted) throw new CodedError('keeper.withdrawn', { taskId })

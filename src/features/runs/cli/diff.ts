@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { addCommand, type Cli, checkNodeSupportsOptions, mentionOtherParts } from '../../../cli/index.ts'
+import { addCommand, type Cli, mentionOtherParts } from '../../../cli/index.ts'
 import { type Colour, printable } from '../../../cli/render/index.ts'
 import { formatRunDifference } from '../difference-text.ts'
 import { RUN_CALLS } from '../spec.ts'
@@ -14,7 +14,6 @@ export function addDiff(cli: Cli, program: Command): void {
       'Lists the options, variables, commits and machines that differ, and then prints a unified diff of the uploaded files, with uncommitted changes. It prints no values of variables, and only names env files, files whose changes show a stored secret, and ignored or outside files whose changes show something like a key. With one task, it compares with the folder as it is now. Type it on the machine where you typed the tasks.',
     examples: ['populi diff 4711 4712', "populi diff 'sweep[2]'"],
     run: async (_, typed) => {
-      await checkNodeSupportsOptions(cli, { diff: true }, '0.5')
       const [one, other] = await Promise.all([
         cli.task(typed[0] ?? '', 'own'),
         typed[1] === undefined ? undefined : cli.task(typed[1], 'own'),

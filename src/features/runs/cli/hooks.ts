@@ -1,10 +1,9 @@
 import { realpathSync } from 'node:fs'
 import { CodedError, toCodedError, tryOrUndefined } from '../../../base/index.ts'
-import { absolutePath, type CliFeature, checkNodeSupportsOptions } from '../../../cli/index.ts'
+import { absolutePath, type CliFeature } from '../../../cli/index.ts'
 import { RUN_CALLS } from '../spec.ts'
 
 export const findMaker: NonNullable<CliFeature['findMaker']> = async (cli, typed) => {
-  await checkNodeSupportsOptions(cli, { '--made': typed }, '0.5')
   const given = absolutePath(cli.io, typed)
   const runs = cli.clientOf(RUN_CALLS)
   const { taskId, path } = await runs.findMaker({ path: tryOrUndefined(() => realpathSync(given)) ?? given })

@@ -154,19 +154,14 @@ export class PastRuns {
     secretValues: RunRequest['secretValues'],
     changes?: RetryChanges,
   ): Promise<TaskView> {
-    const { node, control, registry } = this.host
+    const { node, control } = this.host
     const request = await this.readRequest(id)
     if (request?.folder === undefined) throw new CodedError('files.inputs_unknown', { taskId: id })
     if (request.terminal) throw new CodedError('task.no_retry', { taskId: id, why: 'it needs a terminal' })
     const record = node.submitter.get(id)?.task.record
     if (record?.endedUnixMs !== undefined) buildRetryRequest(record, { onlyFailed: false }, node.submitter)
-    // An older keeper would lay the results of other tasks over the inputs.
-    const hasOldKeeper = registry
-      .list()
-      .some(({ peer }) => registry.isAdmin(peer) && node.features.lacks(peer, 'same_code'))
     const repeated: RunRequest = {
       ...request,
-      ...(hasOldKeeper && { keeper: 'here' }),
       after: undefined,
       replaces: undefined,
       deadlineUnixMs: undefined,

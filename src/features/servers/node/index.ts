@@ -41,6 +41,5 @@ export function create(host: Host): FeatureParts {
 
 function keepsData({ node, core, registry }: Host, { demand, on = '' }: RunRequest): boolean {
   if (!keepsCopy(demand?.resources) || node.rights.role !== 'admin') return false
-  const worker = registry.peerOf(core.existing(on))
-  return worker !== undefined && !node.features.lacks(worker, 'option:server')
+  return registry.peerOf(core.existing(on)) !== undefined
 }

@@ -137,7 +137,5 @@ it('1 node: mistakes are told before anything happens', async () => {
   expect(codeOf(await scene.end(scene.copy('a', 'b')))).toBe('files.all_here')
   expect(codeOf(await scene.end(scene.copy('cellar:a', 'b')))).toBe('task.no_such_node')
   expect(codeOf(await scene.end(scene.copy('attic:missing', 'b')))).toBe('files.absent')
-  scene.tooOld.add('attic')
-  expect(codeOf(await scene.end(scene.copy('attic:a', 'b')))).toBe('files.too_old')
   expect(scene.transfers).toEqual([])
 })

@@ -49,7 +49,6 @@ export class CopyScene {
   readonly events: string[] = []
   private readonly places = new Set<string>()
   readonly adminStates = new Map<PeerId, AdminState>()
-  readonly tooOld = new Set<Name>()
   readonly remotes = new Map(
     NAMES.map((name) => [
       name,
@@ -124,7 +123,6 @@ export class CopyScene {
       registry: { names: () => [...this.transports.keys()], peerOf },
       node: {
         describeMissingPath: () => undefined,
-        features: { lacks: (peer: PeerId) => this.tooOld.has(nameOf(peer) as Name) },
       },
       remote: present(this.remotes.get(name), name),
       adminState: (peer: PeerId) => this.adminStates.get(peer) ?? FREE,

@@ -61,7 +61,6 @@ function nodeAt(self: PeerId, network: VirtualNetwork): KeptFilesManager {
       peerOf: (name: string) => [...NAMES].find(([, known]) => known === name)?.[0],
       list: () => [...NAMES.keys()].map((peer) => ({ peer })),
     },
-    node: { features: { lacks: () => false } },
     events: { record: (event: never) => events.push(event) },
     client: {
       spaceWhenEmpty: () => undefined,

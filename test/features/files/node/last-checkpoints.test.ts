@@ -9,7 +9,6 @@ test('only a stopping worker waits, for a transfer that begins after the end, an
     scheduler: time,
     logger: silentLogger,
     transport: { isConnected: () => true },
-    node: { features: { lacks: () => false } },
   } as never)
   const ended = vi.fn()
   const wait = (execution: string) =>

@@ -5,13 +5,7 @@ import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import koffi from 'koffi'
 import { expect, test } from 'vitest'
-import { z } from 'zod'
-import { bytesSchema, decode } from '../../../../src/base/index.ts'
-import {
-  decodeManifest,
-  encodeManifest,
-  toLegacyManifest,
-} from '../../../../src/features/files/core/index.ts'
+import { decodeManifest, encodeManifest } from '../../../../src/features/files/core/index.ts'
 import { Household } from './household.ts'
 import { temporaryFolder } from './support.ts'
 
@@ -139,7 +133,7 @@ test('a cache that a command leaves in a folder is no result', async () => {
   expect(await mesh.end(begun)).toEqual({ files: 0, bytes: 0, deleted: [] })
 })
 
-test('another machine cannot set setuid, and released versions get a manifest without the new columns', () => {
+test('another machine cannot set setuid', () => {
   const file = {
     kind: 'file',
     path: 'a',
@@ -154,10 +148,8 @@ test('another machine cannot set setuid, and released versions get a manifest wi
     { ...file, mode: 0o6750 },
     { kind: 'link', path: 'b', target: 'a', mtimeMs: 5 },
   ])
-  const released = z.strictObject({ kinds: bytesSchema, texts: bytesSchema, numbers: bytesSchema })
 
   expect(decodeManifest(manifest)).toMatchObject([{ mode: 0o750 }, { mtimeMs: 5 }])
-  expect(() => decode(released, toLegacyManifest(manifest), 'manifest')).not.toThrow()
 })
 
 test('commands that each make the same numbered folder are named', async () => {

@@ -89,19 +89,16 @@ test('a reply for a tree that was opened again since is refused, because the num
   await expect(fill).rejects.toMatchObject({ code: 'net.files_interrupted' })
 })
 
-test.each([3, 4])(
-  'protocol %d copies text, zeros and random bytes, whole and as a difference',
-  async (version) => {
-    const pair = new Pair()
-    const mixed = Buffer.concat([Buffer.from('row\n'.repeat(MiB)), Buffer.alloc(MiB), randomBytes(2 * MiB)])
-    for (const last of [1, 2]) {
-      write(pair.folder, { mixed: mixed.fill(last, MiB, 2 * MiB), empty: '' })
-      const { folder } = await pair.fill({ ...(await pair.offer()), version })
-      await pair.target.call('releaseCopy', { execution: pair.execution('first') })
-      expect(readFileSync(join(folder, 'mixed')).equals(mixed)).toBe(true)
-    }
-  },
-)
+test('a transfer copies text, zeros and random bytes, whole and as a difference', async () => {
+  const pair = new Pair()
+  const mixed = Buffer.concat([Buffer.from('row\n'.repeat(MiB)), Buffer.alloc(MiB), randomBytes(2 * MiB)])
+  for (const last of [1, 2]) {
+    write(pair.folder, { mixed: mixed.fill(last, MiB, 2 * MiB), empty: '' })
+    const { folder } = await pair.fill(await pair.offer())
+    await pair.target.call('releaseCopy', { execution: pair.execution('first') })
+    expect(readFileSync(join(folder, 'mixed')).equals(mixed)).toBe(true)
+  }
+})
 
 test('200 seeded edits of a list are restored from their difference, which is far smaller than the list', () => {
   const random = new Random(1)

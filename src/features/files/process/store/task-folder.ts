@@ -51,7 +51,7 @@ import { hasSyntheticStamps, inodeOfMerged } from './content-store.ts'
 import type { LoggedResult } from './result-log.ts'
 import type { FolderSnapshotStore, Snapshot } from './store.ts'
 
-/** The offset in a tree's hash at which its revision number is embedded. Workers of every version return that hash with their results. */
+/** The offset in a tree's hash at which its revision number is embedded. Workers return that hash with their results. */
 const REVISION_AT = 52
 
 class TaskFolder {
@@ -105,7 +105,7 @@ class TaskFolder {
   }
 
   /** Builds the tree for one transfer. @param isForKeeper serve only the snapshot, because a keeper layers the results on top itself. */
-  serve({ version, changes, revision: asked }: Hello, isForKeeper: boolean): ServedTree {
+  serve({ changes, revision: asked }: Hello, isForKeeper: boolean): ServedTree {
     const { folder, about, snapshot, manifest } = this.tree
     const revision = isForKeeper ? 0 : (this.revisionOf(asked) ?? this.layers.revision)
     const since = this.revisionOf(changes?.since) ?? Number.POSITIVE_INFINITY
@@ -120,8 +120,7 @@ class TaskFolder {
       return { ...entry, mtimeMs: Math.max(own ?? entry.mtimeMs, times.get(entry.path) ?? 0) }
     }
     let entries = this.layers.entries(revision, paths)
-    if (version === 1 || times.size + this.backdated.size > 0)
-      entries = entries.flatMap((entry) => (version === 1 && isOptional(entry) ? [] : dated(entry)))
+    if (times.size + this.backdated.size > 0) entries = entries.map(dated)
     const locate = ({ path }: FileEntry): string | FileEntry => {
       const found = this.store.locate(folder, this.layers.at(path, revision) as FileEntry)
       this.isDoubted ||= found === undefined
@@ -337,17 +336,14 @@ export class TaskFolders {
   }
 
   /** Returns a task's folder. An array member or rank shares its parent's, unless it has its own snapshot. @throws CodedError `files.forgotten` */
-  of(
-    { task, partOf }: { readonly task: string; readonly partOf?: string | undefined },
-    isDoubted = false,
-  ): TaskFolder {
+  of({ task, partOf }: { readonly task: string; readonly partOf?: string | undefined }): TaskFolder {
     const { store, cached } = this
     const id = partOf === undefined || store.has(task) ? task : partOf
     const known = cached.get(id)
     const folder = known?.evictions === store.evictions ? known.folder : new TaskFolder(store, id)
     if (folder !== known?.folder) folder.update()
     cached.delete(id)
-    if ((isDoubted || folder.isDoubted) && folder.refresh()) return this.of({ task: id })
+    if (folder.isDoubted && folder.refresh()) return this.of({ task: id })
     cached.set(id, { folder, evictions: store.evictions })
     if (cached.size > LIMITS.cachedFoldersMax) this.forget(cached.keys().next().value ?? id)
     return folder

@@ -39,11 +39,11 @@ function tagOf(block: Uint8Array, key: Uint8Array): Buffer {
 
 export type BlockChecksummer = (block: Uint8Array) => Buffer
 
-/** Creates the block checksum function. Protocol 2 also hashes the GMAC tag, from which the sender could recover 16 bytes of the receiver's block. */
-export const createBlockChecksummer = (key: Uint8Array, version: number): BlockChecksummer =>
-  version === 1
-    ? (block) => tagOf(block, key)
-    : (block) => sha256(tagOf(block, key)).subarray(0, BLOCK_CHECKSUM_BYTES)
+/** The GMAC tag is hashed, because the sender could recover 16 bytes of the receiver's block from it. */
+export const createBlockChecksummer =
+  (key: Uint8Array): BlockChecksummer =>
+  (block) =>
+    sha256(tagOf(block, key)).subarray(0, BLOCK_CHECKSUM_BYTES)
 
 /** Checksumming yields to the event loop after this many bytes, so that incoming content is still received. */
 const STEP_BYTES = 2 * MiB

@@ -4,7 +4,6 @@
  */
 import { randomBytes } from 'node:crypto'
 import { decode, encode, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
-import { toLegacyManifest } from '../../core/index.ts'
 import { BLOCK_CHECKSUM_BYTES } from './blocks.ts'
 import type { ByteReader } from './byte-reader.ts'
 import { packMessages } from './compression.ts'
@@ -17,7 +16,6 @@ import {
   type Hello,
   malformedTransferError,
   TRANSFER_MESSAGE,
-  TRANSFER_PROTOCOL_VERSION,
   type TreeMessage,
   treeSchema,
 } from './wire.ts'
@@ -43,15 +41,9 @@ export class Greeting {
     this.listed = wishes.changes || listed === null ? undefined : listed
   }
 
-  encode(version = TRANSFER_PROTOCOL_VERSION): Uint8Array {
-    const { attach, ...wishes } = this.wishes
-    if (version >= 4 && this.listed) this.basis ??= new DeltaBasis(this.listed)
-    return encode({
-      version,
-      has: this.old?.hash,
-      ...(version >= 3 && wishes),
-      ...(version >= 4 && { attach, chunks: this.basis?.checksums }),
-    })
+  encode(): Uint8Array {
+    if (this.listed) this.basis ??= new DeltaBasis(this.listed)
+    return encode({ has: this.old?.hash, ...this.wishes, chunks: this.basis?.checksums })
   }
 
   /** @throws CodedError of the sender, `wire.malformed` */
@@ -75,7 +67,7 @@ export interface ToldTree {
 
 export function replyToHello(tree: ServedTree, hello: Hello): ToldTree & { readonly reply: Buffer } {
   const { hash, deleted, isFile, manifest, about } = tree
-  const { version, has, attach, chunks } = hello
+  const { has, attach, chunks } = hello
   const key = randomBytes(BLOCK_CHECKSUM_BYTES)
   const message = encode({
     hash,
@@ -83,16 +75,14 @@ export function replyToHello(tree: ServedTree, hello: Hello): ToldTree & { reado
     isFile,
     key,
     nowMs: Date.now(),
-    ...((has !== hash || about.isPartial) && {
-      manifest: version < 3 ? toLegacyManifest(manifest) : manifest,
-    }),
-    ...(version >= 2 && { about }),
+    ...((has !== hash || about.isPartial) && { manifest }),
+    about,
     ...(attach && { attached: readAttachments(tree, attach) }),
   })
   const reply = chunks
     ? encodeTransferMessage(TRANSFER_MESSAGE.delta, encodeDelta(message, chunks))
     : encodeTransferMessage(TRANSFER_MESSAGE.tree, message)
-  return { tree, key, reply: version >= 4 ? packMessages(reply) : reply }
+  return { tree, key, reply: packMessages(reply) }
 }
 
 /** The newest small files. A wrong guess costs only bytes, or a connection for the rest. */

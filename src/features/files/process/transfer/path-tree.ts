@@ -1,6 +1,6 @@
 import { realpathSync, statSync } from 'node:fs'
-import { basename, dirname, relative } from 'node:path'
-import { CodedError, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
+import { basename, dirname } from 'node:path'
+import { LIMITS, tryOrUndefined } from '../../../../base/index.ts'
 import {
   type Entry,
   isReadOnly,
@@ -8,7 +8,7 @@ import {
   markDoubted,
   withWritePermission,
 } from '../../core/index.ts'
-import { staysInsideFolder, toReadError, wrapReadErrors } from '../disk.ts'
+import { toReadError, wrapReadErrors } from '../disk.ts'
 import {
   fileEntry,
   folderEntry,
@@ -79,20 +79,6 @@ function readPermissions(
     readOnly,
     ofGroup: ofGroup.slice(0, LIMITS.namedPathsMax),
   }
-}
-
-/** Builds the tree for a path inside a running command's folder copy (`within`). Symbolic links are not followed. */
-export function confinedPathTree(within: string, path: string): ServedTree {
-  if (!staysInsideFolder(within, relative(within, path)))
-    throw new CodedError('files.changed', { path: basename(path) })
-  const stats = wrapReadErrors(path, () => statSync(path))
-  const how = { within, tolerates: 'growth' } as const
-  if (!stats.isDirectory()) {
-    const entries = [fileEntry(stats, basename(path), Date.now())]
-    return new ServedTree({ ...how, folder: dirname(path), entries, isFile: true })
-  }
-  const entries = walk(path).filter((one) => one.kind !== 'link' || linkStaysInside(one.path, one.target))
-  return new ServedTree({ ...how, folder: path, entries })
 }
 
 /** Lists a folder, replacing links that leave it with their targets. @param around the folders being listed, to detect link cycles. */

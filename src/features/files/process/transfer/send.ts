@@ -69,8 +69,8 @@ export async function sendTree(
     const hello = decode(helloSchema, greeting, 'greeting of a transfer')
     const { tree, key } = tell(hello)
     const wanted = readWanted(tree, await readMessage(reader, TRANSFER_MESSAGE.wanted, WANTED_BYTES_MAX))
-    await pipe(new Content(tree, wanted, reader, createBlockChecksummer(key, hello.version)), (packs) =>
-      writePacks(packs, socket, hello.version >= 4 ? new AdaptiveCompressor(handshakeMs) : undefined),
+    await pipe(new Content(tree, wanted, reader, createBlockChecksummer(key)), (packs) =>
+      writePacks(packs, socket, new AdaptiveCompressor(handshakeMs)),
     )
     socket.end()
   } catch (thrown) {
@@ -120,16 +120,16 @@ function pairs(bytes: Uint8Array): (readonly [number, number])[] {
 async function writePacks(
   packs: AsyncIterable<Buffer>,
   socket: TLSSocket,
-  compressor: AdaptiveCompressor | undefined,
+  compressor: AdaptiveCompressor,
 ): Promise<void> {
   const closed = once(socket, 'close').then(() => Promise.reject(new CodedError('net.files_interrupted')))
   closed.catch(() => undefined)
   let written: Promise<void> | undefined
   for await (const pack of packs) {
-    const bytes = (await compressor?.pack(pack)) ?? pack
+    const bytes = await compressor.pack(pack)
     const readyAt = performance.now()
     await Promise.race([written, closed])
-    compressor?.onSent(bytes.length, performance.now() - readyAt)
+    compressor.onSent(bytes.length, performance.now() - readyAt)
     written = new Promise((resolve) => socket.write(bytes, () => resolve()))
   }
   await Promise.race([written, closed])

@@ -15,7 +15,6 @@ import {
   encodeTransferMessage,
   malformedTransferError,
   TRANSFER_MESSAGE,
-  TRANSFER_PROTOCOL_VERSION,
   type TreeMessage,
   type TreeMetadata,
 } from './wire.ts'
@@ -24,8 +23,6 @@ const REPORT_MS = 100
 const MEGABYTE = 1_000_000
 const STREAM_PART_BYTES = MiB
 const FEW_FOLDERS = 200
-
-const versionOf = ({ version = 1 }: TransferSource): number => Math.min(version, TRANSFER_PROTOCOL_VERSION)
 
 /** The abort signal and progress callback of an operation in the files process. */
 export interface FilesOperationContext {
@@ -41,8 +38,7 @@ export interface SourceTreeInfo {
   readonly deleted: readonly string[]
   /** The tree is a single file instead of a folder. */
   readonly isFile: boolean
-  /** The tree's metadata. Absent if the sender runs version 0.2. */
-  readonly about?: TreeMetadata | undefined
+  readonly about: TreeMetadata
   /** The sender's Unix time in ms at the start of the transfer. */
   readonly nowMs: number
 }
@@ -88,7 +84,7 @@ export class IncomingTreeTransfer {
     const { hash, manifest, deleted, isFile, about, nowMs } = message
     const placed = manifest === undefined ? old : TransferredTreeRecord.of(hash, manifest)
     if (placed?.hash !== hash) throw malformedTransferError('a tree without its manifest')
-    placed.times = (about?.folderTimes?.length ?? 0) > FEW_FOLDERS ? encode(about?.folderTimes) : undefined
+    placed.times = (about.folderTimes?.length ?? 0) > FEW_FOLDERS ? encode(about.folderTimes) : undefined
     this.told = { placed, deleted, isFile, about, nowMs }
     this.source = source
     this.running = running
@@ -104,7 +100,7 @@ export class IncomingTreeTransfer {
     const { opening } = source
     const channel = opening === undefined ? await dialTransferSource(source, running.signal) : undefined
     try {
-      channel?.socket.write(encodeTransferMessage(TRANSFER_MESSAGE.hello, greeting.encode(versionOf(source))))
+      channel?.socket.write(encodeTransferMessage(TRANSFER_MESSAGE.hello, greeting.encode()))
       const message = await greeting.readReply(
         channel?.reader ?? ByteReader.of(Buffer.from(`${opening}`, 'base64')),
       )
@@ -122,7 +118,7 @@ export class IncomingTreeTransfer {
   private async connect(): Promise<Channel> {
     if (this.channel !== undefined) return this.channel
     this.channel = await dialTransferSource(this.source, this.running.signal)
-    const hello = encode({ version: versionOf(this.source), continues: this.message.key })
+    const hello = encode({ continues: this.message.key })
     this.channel.socket.write(encodeTransferMessage(TRANSFER_MESSAGE.hello, hello))
     return this.channel
   }
@@ -178,7 +174,7 @@ export class IncomingTreeTransfer {
       const placeAll = async (): Promise<void> => {
         for (const file of [...whole, ...partly]) await place(file, content)
       }
-      const tagOf = createBlockChecksummer(this.message.key, versionOf(this.source))
+      const tagOf = createBlockChecksummer(this.message.key)
       await Promise.all([placeAll(), sendBlockChecksums(folder, partly, tagOf, socket)])
       await content.end()
       bytes += content.transferred

@@ -9,7 +9,7 @@ import { replyToHello, type ToldTree } from './greeting.ts'
 import { destroySocketWhenIdle, TRANSFER_TLS_OPTIONS } from './secure-channel.ts'
 import { sendTree } from './send.ts'
 import type { TreeSource } from './served-tree.ts'
-import { helloSchema, TRANSFER_PROTOCOL_VERSION } from './wire.ts'
+import { helloSchema } from './wire.ts'
 
 const ID_BYTES = 16
 const KEY_BYTES = 32
@@ -49,7 +49,7 @@ export class TreeServer {
     const id = randomBytes(ID_BYTES).toString('base64url')
     this.port ??= this.listen(0)
     const key = randomBytes(KEY_BYTES).toString('base64url')
-    const served = { id, port: await this.port, key, version: TRANSFER_PROTOCOL_VERSION }
+    const served = { id, port: await this.port, key }
     this.offers.set(id, { tree, served, connections: new Set() })
     return served
   }

@@ -32,9 +32,9 @@ export const TRANSFER_MESSAGE = {
   same: 6,
   end: 7,
   failed: 8,
-  /** Since protocol 4: a zstd frame with whole messages of the other kinds. */
+  /** A zstd frame with whole messages of the other kinds. */
   packed: 9,
-  /** Since protocol 4: a `tree` message as its difference from the receiver's `chunks`. */
+  /** A `tree` message as its difference from the receiver's `chunks`. */
   delta: 10,
 } as const
 export type TransferMessageKind = (typeof TRANSFER_MESSAGE)[keyof typeof TRANSFER_MESSAGE]
@@ -66,9 +66,6 @@ export const malformedTransferError = (reason: string): CodedError =>
 
 const hash = z.string().regex(/^[0-9a-f]{64}$/)
 
-/** The transfer protocol version. Populi 0.2 speaks 1 and rejects unknown fields, so receivers first get the version from the sender's node. */
-export const TRANSFER_PROTOCOL_VERSION = 4
-
 const path = z.string().max(LIMITS.copyPathCharsMax)
 const paths = z.array(path).max(LIMITS.folderEntriesMax)
 
@@ -76,13 +73,12 @@ const chunkChecksumsSchema = z.object({ bits: z.int().min(9).max(24), checksums:
 export type ChunkChecksums = z.infer<typeof chunkChecksumsSchema>
 
 export const helloSchema = z.strictObject({
-  version: z.literal([1, 2, 3, TRANSFER_PROTOCOL_VERSION]),
   has: hash.optional(),
-  /** Since protocol 3: requests this earlier revision of a task's folder instead of the latest. */
+  /** Requests this earlier revision of a task's folder instead of the latest. */
   revision: hash.optional(),
-  /** Since protocol 3: requests a delta. The receiver's folder matches revision `since`, except at `paths`. */
+  /** Requests a delta. The receiver's folder matches revision `since`, except at `paths`. */
   changes: z.object({ since: hash, paths }).optional(),
-  /** Since protocol 4, like the rest: the checksums of an older list (`delta.ts`). */
+  /** The checksums of an older list (`delta.ts`). */
   chunks: chunkChecksumsSchema.optional(),
   /** Asks for the content of small files that have changed `withinMs`, `except` those with one of these change times. */
   attach: z
@@ -97,7 +93,7 @@ export const helloSchema = z.strictObject({
 export type Hello = z.infer<typeof helloSchema>
 
 /** The hello of a receiver that has nothing of a tree, such as a result. */
-export const helloForNewTree = (): Uint8Array => encode({ version: TRANSFER_PROTOCOL_VERSION, attach: {} })
+export const helloForNewTree = (): Uint8Array => encode({ attach: {} })
 
 const number = z.number()
 const id = z.string().max(LIMITS.idBytesMax)
@@ -209,7 +205,7 @@ export const treeMetadataSchema = z.object({
   /** `submitted` is set for a snapshot sent to a keeper, and `result` for a result sent from one. */
   submitted: submissionOrderSchema.optional(),
   result: resultSchema.optional(),
-  /** For `--live`, and results from a version 0.3 keeper: the earlier file versions that these results replace or delete. */
+  /** For `--live`: the earlier file versions that these results replace or delete. */
   seen: z
     .array(
       z.discriminatedUnion('kind', [
@@ -248,8 +244,7 @@ export const treeSchema = z.strictObject({
   key: bytesSchema.refine(({ length }) => length === BLOCK_CHECKSUM_BYTES),
   /** The tree is a single file, which the receiver may save under another name. */
   isFile: z.boolean(),
-  /** The tree's metadata. Sent since protocol version 2. */
-  about: treeMetadataSchema.optional(),
+  about: treeMetadataSchema,
   /** The content of some files, by their index in the manifest. */
   attached: z
     .array(z.tuple([z.int().min(0), bytesSchema]))
@@ -262,9 +257,9 @@ export type TreeMessage = z.infer<typeof treeSchema>
 export const requestedFilesSchema = z.strictObject({
   whole: bytesSchema,
   partly: bytesSchema,
-  /** For each of `partly`: the bytes that its last checksum covers, or 0 for a whole block. Since version 0.5. */
+  /** For each of `partly`: the bytes that its last checksum covers, or 0 for a whole block.  */
   tails: z.array(z.int().min(0)).max(LIMITS.folderEntriesMax).optional(),
-  /** The number of bytes to skip at the start of each whole file. Only nodes with the feature `model_copies` support it. */
+  /** The number of bytes to skip at the start of each whole file.  */
   offset: z.int().min(0).optional(),
 })
 
