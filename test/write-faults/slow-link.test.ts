@@ -16,7 +16,7 @@ const TRANSFER_MS = 40_000
 const JUDGED_MS = 17_000
 const NAMES = ['model', 'optimizer']
 
-const content = (save: number) => `save ${String(save).padStart(3)}\n`.repeat(100)
+const content = (save: number) => JSON.stringify(Array(100).fill(`no ${String(save).padStart(3)}`))
 const at = ({ spec }: Command, path: string) => join(spec.cwd ?? '', path)
 
 function replace(command: Command, path: string, save: number) {
@@ -30,6 +30,9 @@ const LAYOUTS = {
   },
   'rewritten in place': (command, save) => {
     for (const name of NAMES) command.write(`ck/${name}`, content(save))
+  },
+  'rewritten in place, in a known format': (command, save) => {
+    for (const name of NAMES) command.write(`ck/${name}.json`, content(save))
   },
   'in folders of which only the last stays': (command, save) => {
     for (const name of NAMES) command.write(`ck/step-${save}/${name}`, content(save))
@@ -115,7 +118,8 @@ for (const layout of Object.keys(LAYOUTS) as Layout[]) {
         const { world, newest, resumed, stored } = await train(layout)
         await world.time.run(seconds * 1000)
         const isJudged = world.time.now() - newest.atMs >= JUDGED_MS
-        const oldest = isJudged ? newest.save : stored() || newest.save
+        // Nothing but ten quiet seconds proves a file of an unknown format that was not renamed into place.
+        const oldest = isJudged || /renamed|known format/.test(layout) ? newest.save : stored() || newest.save
         world.crash('desk')
         await world.until('the next attempt runs', () => resumed.length > 0, 600_000)
         expect(resumed[0]).toBeGreaterThanOrEqual(oldest)

@@ -39,7 +39,7 @@ type Version = z.infer<typeof versionSchema>
 export const checkpointHistorySchema = z.object({
   /** The last version that was judged complete. */
   complete: versionSchema.optional(),
-  /** The submitter has acknowledged this version, or an `earlier` complete one. Up to version 0.7, records also say `offered`, which proves nothing. */
+  /** The submitter has acknowledged this version, or an `earlier` complete one. Any other value proves nothing. */
   stored: z.enum(['this', 'earlier']).optional().catch(undefined),
   /** The version was uploaded, and another member of the array may have written it. */
   isForeign: z.boolean().optional(),
@@ -63,6 +63,8 @@ export type CheckpointForm = 'whole' | 'terminated' | 'cut' | undefined
 export interface CheckpointFile extends Version {
   readonly path: string
   readonly form: () => CheckpointForm
+  /** Whether a whole block of it is zeros, as a power cut leaves one that was not synced. Without this, it may be. */
+  readonly hasBlankBlock?: () => boolean
   /** When the file was created. Without it, the time of its last write counts. */
   readonly bornMs?: number | undefined
   /** Whether the command was still writing the file when its end came. Without it, the last poll decides. */
@@ -82,7 +84,7 @@ export interface CheckpointFile extends Version {
  * - `handled`: it has written after a signal, nothing points to an exception, and the files that were open at the signal are known.
  * - `exited`: it has closed its files, after an error or a signal. A save may have been abandoned.
  * - `killed`: it may have been in the middle of any write.
- * - `lost`: the machine may also have lost its power, and with it whatever was not synced.
+ * - `lost`: the machine has also booted since. It may have lost its power, and with it whatever was not synced.
  */
 export type CheckpointMoment = 'running' | 'succeeded' | 'handled' | 'exited' | 'killed' | 'lost'
 
@@ -250,10 +252,11 @@ function isTorn(file: Candidate): boolean {
 function isProven(file: Candidate, end: CheckpointMoment): boolean {
   const moment = end === 'handled' && file.isBeforeSignal ? 'exited' : end
   const { size, ino, history, earlier, hasSuccessor, isMetadata, wasOpen } = file
-  if (moment === 'lost') return size === 0
-  if (size === 0 || isMetadata || file.isLeft || file.form() === 'whole') return true
   const isInPlace = ino === (history.skipped ?? history.complete)?.ino
   const expected = history.skipped?.size ?? earlier?.size
+  if (size === 0) return true
+  if (moment === 'lost') return !isInPlace && hasReachedDisk(file, expected) && isProven(file, 'killed')
+  if (isMetadata || file.isLeft || file.form() === 'whole') return true
   if (file.form() === 'terminated') {
     // A library also ends an archive that the command abandons, so such a one must have the size of the last.
     const mayBeAbandoned = wasOpen ? moment !== 'killed' : isInPlace && moment === 'exited'
@@ -267,6 +270,15 @@ function isProven(file: Candidate, end: CheckpointMoment): boolean {
   if (isInPlace || isNextOfSeries) return moment === 'handled'
   if (moment !== 'killed' || hasSuccessor || history.last?.state === 'finished') return true
   return history.skipped !== undefined || size === earlier?.size
+}
+
+/** What a power cut takes from a new file is its end, or blocks that then read as zeros. A file that is overwritten may keep old ones. */
+function hasReachedDisk(
+  { size, form, hasBlankBlock }: Candidate,
+  expectedBytes: number | undefined,
+): boolean {
+  const hasItsEnd = form() !== undefined || size === expectedBytes || size <= ONE_WRITE_BYTES_MAX
+  return hasItsEnd && hasBlankBlock?.() === false
 }
 
 /** Whether an open file is no save under way, but one that the command never closes, such as a log or a database. */

@@ -18,6 +18,7 @@ type Write =
       isNew?: true
       wasOpen?: boolean
       isBeforeSignal?: true
+      hasBlankBlock?: () => boolean
     }
 
 /** A command that writes into `ck`, and the polls of its worker. */
@@ -78,7 +79,7 @@ class Training {
 
 const first = (files: Record<string, Write>) => new Training().write(files)
 const saved = (files: Record<string, Write>) => first(files).poll()
-const zip = (size: number): Write => ({ size, form: 'terminated' })
+const zip = (size: number) => ({ size, form: 'terminated' }) as const
 const renamed = (size: number): Write => ({ size, form: 'terminated', isNew: true })
 const open = (size: number): Write => ({ size, open: 'writes' })
 
@@ -322,13 +323,19 @@ test('a renamed file waits for the one that is still temporary', () => {
   expect(saved({ 'm.npy': 400, 'm.h5': 800 }).write(save).at('exited')).toContain('-m.npy')
 })
 
-test('after a power cut, only what was synced is complete, whatever its format says', () => {
-  expect(
-    saved({ a: zip(9) })
-      .write({ a: zip(9) })
-      .at('lost'),
-  ).toBe('-a')
-})
+test.each([
+  ['renamed into place', { ...zip(9), isNew: true }, false, ''],
+  ['of an unknown format and the old size', { size: 900, isNew: true }, false, ''],
+  ['of an unknown format and another size', { size: 4096, isNew: true }, false, '-a'],
+  ['with a block of zeros', { ...zip(9), isNew: true }, true, '-a'],
+  ['rewritten in place', zip(9), false, '-a'],
+] as const)(
+  'after a power cut, a save counts only if it has reached the disk: %s',
+  (_, file, isBlank, verdict) => {
+    const training = saved({ a: 'form' in file ? zip(9) : 900 })
+    expect(training.write({ a: { ...file, hasBlankBlock: () => isBlank } }).at('lost')).toBe(verdict)
+  },
+)
 
 test('a running command: a doubt holds a closed file back only until its next save, or for ten minutes', () => {
   for (const files of [{ a: 100 }, { b: 100, a: 50 }]) {

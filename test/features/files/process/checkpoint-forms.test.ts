@@ -1,8 +1,11 @@
 import { execFileSync, spawnSync } from 'node:child_process'
-import { statSync, truncateSync } from 'node:fs'
+import { statSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { readCheckpointForm } from '../../../../src/features/files/process/copies/checkpoint-forms.ts'
+import {
+  hasBlankBlock,
+  readCheckpointForm,
+} from '../../../../src/features/files/process/copies/checkpoint-forms.ts'
 import { temporaryFolder } from './support.ts'
 
 const WRITE = `
@@ -52,3 +55,18 @@ test.runIf(hasPython)(
     ).toEqual(expected)
   },
 )
+
+test('a block of zeros is found at the start, in the middle and at the end of a file', () => {
+  const location = join(temporaryFolder(), 'model')
+  const size = 3_000_000
+  const isFound = (from: number, to: number) => {
+    writeFileSync(location, Buffer.alloc(size, 1).fill(0, from, to))
+    return hasBlankBlock(location)
+  }
+  expect([isFound(0, 4096), isFound(500 * 4096, 501 * 4096), isFound(732 * 4096, size)]).toEqual([
+    true,
+    true,
+    true,
+  ])
+  expect([isFound(0, 0), isFound(1, 4097)]).toEqual([false, false])
+})

@@ -21,6 +21,9 @@ const NPY_CHARACTER_BYTES = 4
 const BLOCK_BYTES = 512
 /** Some file systems keep a small file in its inode. */
 const INLINE_BYTES_MAX = 4096
+/** The kernel writes a file back in pages. */
+const BLANK_PAGE = Buffer.alloc(4096)
+const SCANNED_BYTES = MiB
 
 type Read = (position: number, length: number) => Buffer
 
@@ -52,6 +55,19 @@ export const readCheckpointForm = (location: string): CheckpointForm =>
       ? undefined
       : form
   })
+
+/** Reads the whole file. @returns true for one that cannot be read. */
+export const hasBlankBlock = (location: string): boolean =>
+  inspect(location, (read, { size }) => {
+    for (let position = 0; position < size; position += SCANNED_BYTES) {
+      const bytes = read(position, SCANNED_BYTES)
+      for (let at = 0; at < bytes.length; at += BLANK_PAGE.length) {
+        const page = bytes.subarray(at, at + BLANK_PAGE.length)
+        if (page.compare(BLANK_PAGE, 0, page.length) === 0) return true
+      }
+    }
+    return false
+  }) ?? true
 
 function judgeContent(path: string, size: number, read: Read): CheckpointForm {
   const head = read(0, HEAD_BYTES).toString('latin1')

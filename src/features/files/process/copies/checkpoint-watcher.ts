@@ -4,7 +4,7 @@ import { rmSync } from 'node:fs'
 import { posix } from 'node:path'
 import { z } from 'zod'
 import { decode, encode, isAtOrBelow, LIMITS, tryOrUndefined } from '../../../../base/index.ts'
-import { filesOpenForWriting, replaceFileSync, type WriteModeByPath } from '../../../../os/index.ts'
+import { bootId, filesOpenForWriting, replaceFileSync, type WriteModeByPath } from '../../../../os/index.ts'
 import {
   ancestorFoldersOf,
   type CheckpointFile,
@@ -28,7 +28,7 @@ import { decodeFileIfValid, statIfExists } from '../disk.ts'
 import type { ServedTree, Tolerance } from '../transfer/served-tree.ts'
 import type { CheckpointsAtEnd } from '../tree-manifests.ts'
 import { type CopyBaseline, findCopyChanges } from './changes.ts'
-import { readCheckpointForm } from './checkpoint-forms.ts'
+import { hasBlankBlock, readCheckpointForm } from './checkpoint-forms.ts'
 import type { FolderCopy } from './folder-copies.ts'
 
 /** The folder of `--checkpoint`. */
@@ -51,13 +51,15 @@ export interface CommandEnd {
   readonly signalUnixMs?: number | undefined
   /** The files that the command was writing when it was asked to end, if that is known. */
   readonly openAtSignal?: readonly { readonly path: string; readonly isRandomAccess: boolean }[] | undefined
-  /** The machine may have lost its power while the command ran. */
+  /** The node has not seen the command end, so the machine may have lost its power. */
   readonly isInterrupted?: boolean | undefined
 }
 
 const recordSchema = z.object({
   below: z.string(),
   isMember: z.boolean(),
+  /** The boot of the machine in which the command began. */
+  boot: z.string().optional(),
   /** Without the uploaded files that the command has not touched. */
   histories: z.array(z.tuple([z.string(), checkpointHistorySchema])),
 })
@@ -115,7 +117,7 @@ export class CheckpointWatcher {
         return [path, { complete, stored: 'this' }]
       return [path, { complete, ...((sent || before.placed.has(path)) && { stored: 'earlier' }) }]
     })
-    this.record = { ...checkpoints, histories }
+    this.record = { ...checkpoints, boot: tryOrUndefined(bootId), histories }
     this.written = encode(this.record)
     replaceFileSync(this.file, this.written)
   }
@@ -146,7 +148,7 @@ export class CheckpointWatcher {
     const verdict = this.judge('running', below, files, changes, before)
     const present = new Set(pathsOf(entries.filter(isFile)))
     const histories = [...verdict.histories].filter(([path]) => present.has(path) || !before.placed.has(path))
-    this.save({ below, isMember: this.record?.isMember ?? false, histories })
+    this.save({ isMember: false, ...this.record, below, histories })
     return { ...changes, verdict }
   }
 
@@ -185,7 +187,9 @@ export class CheckpointWatcher {
       .some(({ path, mtimeMs }) => mtimeMs > (signalUnixMs ?? mtimeMs) && !isLogPath(path))
     const unclean = end.hasExited || hasHandled ? 'exited' : 'killed'
     const failure = hasHandled && !end.hasRaised && openAtSignal ? 'handled' : unclean
-    const moment = end.isInterrupted ? 'lost' : end.hasSucceeded ? 'succeeded' : failure
+    const isSameBoot = this.record?.boot !== undefined && this.record.boot === tryOrUndefined(bootId)
+    const interruption = isSameBoot ? 'killed' : 'lost'
+    const moment = end.isInterrupted ? interruption : end.hasSucceeded ? 'succeeded' : failure
     const files = entries.filter(isFile).map((entry): CheckpointFile => {
       // A container knows the copy by another path.
       const open = openAtSignal?.find(({ path }) => path.endsWith(`/${entry.path}`))
@@ -302,5 +306,6 @@ function describeFile(folder: string, entry: FileEntry, isRandomAccess = false):
     read ??= { form: readCheckpointForm(location) }
     return isRandomAccess && read.form === 'whole' ? undefined : read.form
   }
-  return { ...entry, form, bornMs: statIfExists(location)?.birthtimeMs || undefined }
+  const bornMs = statIfExists(location)?.birthtimeMs || undefined
+  return { ...entry, form, hasBlankBlock: () => hasBlankBlock(location), bornMs }
 }
