@@ -122,6 +122,8 @@ export const NOTICES = {
     'files.copied_as_folder': 'the folder itself was copied, to {path}; {advice} to copy only what is in it',
     'task.started_again':
       '{tasks} started more than once, and may have made changes twice; `populi task {task}` says why',
+    'task.background_work':
+      'the command has ended, and the task waits for what it has started in the background: {processes}',
     'task.left_running':
       'ended what the command had left running: {processes}; `populi submit --on {node} -- PROGRAM` starts a program that keeps running',
     'task.path_unreplaced': '@{name} in {place} is not replaced, because {cause}',

@@ -6,9 +6,9 @@
  *      └─ order or termAt: TERM ── group empty, or killAt ── KILL ── terminated ── output drained ── ended
  *
  * Processes that a command leaves in the background are part of the task. When the main process ends by itself, they
- * have half a second to finish, such as a `tee` that writes the last lines. Then they are killed. When the command is
- * told to end, its program gets TERM first (`stop-plan.ts`), and the rest of its group when that has ended. All share the
- * grace time. Daemons that left the group get no grace.
+ * have half a second to finish, such as a `tee` that writes the last lines. Then they are killed, unless they are
+ * its work (`background-work.ts`). When the command is told to end, its program gets TERM first (`stop-plan.ts`), and
+ * the rest of its group when that has ended. All share the grace time. Daemons that left the group get no grace.
  *
  * An interrupt sends INT, and the command counts as running while it saves its work: its deadline applies and can be
  * extended. TERM follows when the command has ended, or after `execInterruptMsMax` (ADR 0073).
@@ -16,7 +16,15 @@
 
 import { uptime } from 'node:os'
 import { setTimeout as pause } from 'node:timers/promises'
-import { type BootMs, backoffMs, bootMs, type Clock, LIMITS } from '../base/index.ts'
+import {
+  type BootMs,
+  backoffMs,
+  bootMs,
+  type Clock,
+  formatNoticeLines,
+  LIMITS,
+  notice,
+} from '../base/index.ts'
 import {
   commandLineOf,
   isAlive,
@@ -24,12 +32,15 @@ import {
   listWrittenFiles,
   type ProcessIdentity,
   type ProcessInfo,
+  readActivityFacts,
   readProcessStatus,
   readSignalFacts,
   sendSignal,
   setSessionNice,
+  TICKS_PER_SECOND,
   type WrittenFile,
 } from '../os/index.ts'
+import { listBackgroundWork } from './background-work.ts'
 import type { CommandContainers } from './containers/command-containers.ts'
 import type { ExecutionDeadline, LeftoverProcess } from './execution.ts'
 import { InputPump } from './input-pump.ts'
@@ -51,8 +62,6 @@ import {
 export const POLL_MS = 50
 
 const SAVING_POLL_MS = 10
-/** The unit of `startTicks`, which count from the boot. */
-const TICKS_PER_SECOND = 100
 /** How long before SIGKILL the engine is asked to stop the containers that the command started. */
 const ENGINE_LEAD_MS = 750
 
@@ -101,6 +110,7 @@ export class GuardedExecution {
   private openAtSignal: WrittenFile[] | undefined
   private hasEndedUnforced = false
   private killing = false
+  private hasAwaitedWork = false
   private firstKeyTicks: number | undefined
   private left: readonly LeftoverProcess[] = []
 
@@ -161,7 +171,8 @@ export class GuardedExecution {
   }
 
   extend(deadline: ExecutionDeadline): void {
-    if (this.cause === undefined) this.deadline = deadline
+    // A command that has just exited may go on with its work in the background.
+    if (this.cause === undefined || this.cause === 'exited') this.deadline = deadline
     // A grace period may be longer than the lease, which is renewed meanwhile.
     else if (this.graceEndsAt !== undefined) this.deadline = { ...this.deadline, killAt: deadline.killAt }
   }
@@ -191,7 +202,7 @@ export class GuardedExecution {
   }
 
   private onKey(): void {
-    this.firstKeyTicks ??= Math.floor(uptime() * TICKS_PER_SECOND) - 1
+    this.firstKeyTicks ??= readTicksSinceBoot() - 1
   }
 
   /** Processes older than the first keystroke do not count: they belong to the shell's profile or to a sandbox. */
@@ -369,15 +380,23 @@ export class GuardedExecution {
     if (this.cause === undefined && this.interruption !== undefined) this.end(this.interruption.graceMs)
   }
 
-  /** Waits for all processes that the command has left. The execution counts as running, so its deadline can be extended. */
+  /** Waits for all processes that the command has left. */
   private async linger(): Promise<void> {
-    const isRunning = (): boolean => this.cause === undefined && this.interruption === undefined
-    while (isRunning()) {
+    while (this.isRunning) {
       const { found } = await this.search.scan()
       if (found.length === 0) return
-      do await pause(POLL_MS)
-      while (isRunning() && found.some(isAlive))
+      await this.runUntilEnded(found)
     }
+  }
+
+  /** The execution counts as running meanwhile, so its deadline can be extended. */
+  private async runUntilEnded(processes: readonly ProcessIdentity[]): Promise<void> {
+    do await pause(POLL_MS)
+    while (this.isRunning && processes.some(isAlive))
+  }
+
+  private get isRunning(): boolean {
+    return this.cause === undefined && this.interruption === undefined
   }
 
   private onExit(): void {
@@ -400,11 +419,29 @@ export class GuardedExecution {
   /** After the main process exits by itself, gives its remaining processes a moment to finish, but not beyond `killAt`. */
   private async letFinish(): Promise<void> {
     this.cause = 'exited'
+    const exitTicks = readTicksSinceBoot()
     const by = this.clock.now() + LIMITS.execLeftMsMax
     const poll = await this.pollUntil((found) => found.length === 0 || this.clock.now() >= by)
     if (poll === undefined) return
-    this.left = namesOf(poll.found)
-    this.kill('exited', poll)
+    const work = this.findWork(poll.found, exitTicks)
+    if (work.length === 0) {
+      this.left = namesOf(poll.found)
+      return this.kill('exited', poll)
+    }
+    this.cause = undefined
+    this.hasAwaitedWork = true
+    const processes = namesOf(work).map(({ command }) => command)
+    this.output.insert(formatNoticeLines(notice('task.background_work', { processes })))
+    await this.runUntilEnded(work)
+    this.onExit()
+  }
+
+  /** A container has ended with its first process, so what is left there belongs to its engine. */
+  private findWork(found: readonly ProcessInfo[], exitTicks: number): readonly ProcessInfo[] {
+    const { exitCode, usage } = this.exit
+    if (exitCode !== 0 || this.hasAwaitedWork || this.command.fed || this.command.client) return []
+    const left = withoutSandbox(found).map((one) => ({ ...one, ...readActivityFacts(one.pid) }))
+    return listBackgroundWork(left, { session: this.leader.pid, exitTicks, cpuMs: usage?.cpuMs ?? 0 })
   }
 
   /** Called when the main process has exited after SIGTERM. Waits for the rest of its process group, at most until `killAt`. */
@@ -433,9 +470,15 @@ export class GuardedExecution {
   }
 }
 
-/** Lists the leftover processes, omitting children of listed ones and the sandbox's PID 1, which only waits for the others. */
+const readTicksSinceBoot = (): number => Math.floor(uptime() * TICKS_PER_SECOND)
+
+/** The sandbox's PID 1 only waits for the others. */
+const withoutSandbox = (all: readonly ProcessInfo[]): ProcessInfo[] =>
+  all.filter(({ pid }) => readProcessStatus(pid)?.name !== 'bwrap')
+
+/** Lists the leftover processes, omitting children of listed ones. */
 function namesOf(all: readonly ProcessInfo[]): readonly LeftoverProcess[] {
-  const found = all.filter(({ pid }) => readProcessStatus(pid)?.name !== 'bwrap')
+  const found = withoutSandbox(all)
   const pids = new Set(found.map(({ pid }) => pid))
   return found
     .filter(({ parent }) => !pids.has(parent))

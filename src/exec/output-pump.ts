@@ -49,6 +49,11 @@ export class OutputPump {
     if (wasFull && !this.isWindowFull) for (const pipe of this.pipes) pipe.resume()
   }
 
+  /** Adds a message of the guardian to the command's errors. */
+  insert(text: string): void {
+    this.gather('stderr', Buffer.from(text))
+  }
+
   /** Delivers the output left in the pipes, then resolves. Call after all of the command's processes have exited. */
   drain(): Promise<void> {
     this.writersAreDead = true

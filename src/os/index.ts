@@ -58,6 +58,7 @@ export {
   resolvePathInProcess,
 } from './linux/process-descent.ts'
 export {
+  type ActivityFacts,
   assertSupportedSystem,
   bootId,
   CGROUPS_FOLDER,
@@ -72,6 +73,7 @@ export {
   listProcesses,
   type ProcessIdentity,
   type ProcessInfo,
+  readActivityFacts,
   readFolderInodeId,
   readProcess,
   readProcessArguments,
@@ -81,6 +83,7 @@ export {
   type SignalFacts,
   sendSignal,
   setSessionNice,
+  TICKS_PER_SECOND,
 } from './linux/processes.ts'
 export { serviceResultPath, takeServiceResult } from './linux/service-result.ts'
 export {

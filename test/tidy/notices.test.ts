@@ -34,6 +34,7 @@ const TESTED_BY: Partial<Record<NoticeCode, readonly [file: string, expected: st
   'files.pool_outdated': ['e2e/python/programs', 'only a new pool gets'],
   'files.copied_as_folder': ['e2e/copy', 'the folder itself was copied'],
   'task.dependency_failed': ['cli/notices', 'so this one is cancelled'],
+  'task.background_work': ['exec/left-running', 'the task waits for'],
   'task.earlier_failures': ['cli/task-selection', 'already failed: typo'],
   'task.output_lost': ['e2e/recorded-values', 'of its members are missing'],
   'task.input_unused': ['cli/run', 'gets no standard input'],

@@ -32,6 +32,8 @@ export const EXEC_LIMITS = {
    * user. After it, they are ended.
    */
   execLeftMsMax: 500,
+  /** A process counts as a command's last act, and is waited for, if the command exits within this time of starting it. That is enough for an `echo`, and too short to use a server. */
+  execLastActMsMax: 500,
   /** Time that a command has to end by itself after Ctrl-C in `populi run` has sent it SIGINT, unless its `--grace` is longer: enough to save a checkpoint of a few GiB. After it, the command gets TERM, the grace period and KILL. */
   execInterruptMsMax: 30_000,
   /** The longest `--grace`. A shutdown, and an owner who wants the GPU back, may have to wait this long. */

@@ -11,6 +11,10 @@
 import { existsSync, readdirSync, readFileSync, readlinkSync, statSync, writeFileSync } from 'node:fs'
 import { constants } from 'node:os'
 import { CodedError, LIMITS, tryOrUndefined } from '../../base/index.ts'
+import { cpuMsOf } from './usage.ts'
+
+/** The unit of `startTicks`. */
+export const TICKS_PER_SECOND = 100
 
 /** Identifies a process by pid and start time. The pid alone is not enough, because pids are reused. */
 export interface ProcessIdentity {
@@ -154,6 +158,24 @@ export function readSignalFacts(pid: number): SignalFacts {
     ignoresQuit: hasSignal(status, 'SigIgn', constants.signals.SIGQUIT),
     pipes: { stdin: readPipe(0), stdout: readPipe(1), stderr: readPipe(2) },
     isFork: (Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[9 - 3]) & FORK_FLAG) !== 0,
+  }
+}
+
+export interface ActivityFacts {
+  /** With the CPU time of the children that it has waited for. */
+  readonly cpuMs: number
+  /** It computes, or waits for a core or a disk. */
+  readonly isRunnable: boolean
+  /** As after `nohup`. */
+  readonly ignoresHangUp: boolean
+}
+
+export function readActivityFacts(pid: number): ActivityFacts {
+  const status = readProcessFile(pid, 'status') ?? ''
+  return {
+    cpuMs: cpuMsOf(pid),
+    isRunnable: /^State:\t[RD]/m.test(status),
+    ignoresHangUp: hasSignal(status, 'SigIgn', constants.signals.SIGHUP),
   }
 }
 
