@@ -24,6 +24,6 @@ export function measureAge(spans: readonly ClockSpan[], stampUnixMs: number): nu
     sinceMs += toUnixMs - fromUnixMs
     if (stampUnixMs < fromUnixMs && fromUnixMs < next.fromUnixMs) next = { fromUnixMs, sinceMs }
   }
-  // The timestamp was made while no node ran, or by an older version. It counts from the next reading that the node has seen.
+  // The timestamp was made while no node ran, or before the first span. It counts from the next reading that the node has seen.
   return Math.max(0, Math.min(next.sinceMs, (spans.at(-1)?.toUnixMs ?? 0) - stampUnixMs))
 }

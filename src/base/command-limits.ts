@@ -26,7 +26,6 @@ export function findLimitBlockers(
 ): readonly LimitBlocker[] {
   // For a container task, the container engine enforces the limits. If it cannot, the task fails before it starts.
   if (resources.image !== undefined) return []
-  // Unknown blockers from a newer version are ignored here; that worker itself refuses the affected tasks.
   return blockers
     .filter(isLimitBlocker)
     .filter((code) => BLOCKERS[code].some((limit) => resources[limit] !== undefined))

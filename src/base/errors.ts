@@ -48,7 +48,7 @@ export class CodedError extends Error {
     return { code: this.code, message: this.message, hint: this.hint }
   }
 
-  /** Restores an error from another process. An unknown code, from a newer version of populi, becomes `peer.failed`. */
+  /** Restores an error from another process. An unknown code becomes `peer.failed`. */
   static fromShape(
     shape: { code: string; message: string; hint?: string },
     details: ErrorDetails = {},

@@ -1,6 +1,6 @@
 /**
  * The task fields that select a cluster launcher, such as Ray. A launcher starts a cluster on all machines of a group task, and runs the
- * command only on rank 0. Features implement launchers, but the fields are in `base` because released requests, records and views contain
+ * command only on rank 0. Features implement launchers, but the fields are in `base` because requests, records and views contain
  * them.
  */
 import { z } from 'zod'

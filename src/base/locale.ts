@@ -1,4 +1,4 @@
-/** The user's locale travels in one variable, because a worker must not set a locale that it lacks. One before version 0.7 ignores it. */
+/** The user's locale travels in one variable, because a worker must not set a locale that it lacks. */
 
 export const LOCALE_VARIABLE = 'POPULI_LOCALE'
 

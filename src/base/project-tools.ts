@@ -94,7 +94,7 @@ const APPARMOR_COMMAND = [
   `install -m 644 /usr/share/apparmor/extra-profiles/bwrap-userns-restrict ${APPARMOR_PROFILE}`,
   // Ubuntu 24.04 lacks this flag of AppArmor 4.0.2. Without it, a program cannot save a file that it has opened with `O_TMPFILE`.
   `sed -i 's/disconnected)/disconnected,mediate_deleted)/' ${APPARMOR_PROFILE}`,
-  // Earlier versions advised this unconfined profile. It has the same name, so it could win at the next boot.
+  // Many guides advise this unconfined profile. It has the same name, so it could win at the next boot.
   'rm -f /etc/apparmor.d/bwrap',
   `apparmor_parser -r ${APPARMOR_PROFILE}`,
 ]

@@ -1,7 +1,6 @@
 /**
  * A server is a task with `--restart always` (ADR 0122). With a key, its data outlives the task: the next server with the same key takes
- * its place, and finds the data. Guests and nodes before version 0.5 give it no key. Its data then counts as its results, and its volumes
- * end with it.
+ * its place, and finds the data. A guest's server has no key. Its data then counts as its results, and its volumes end with it.
  */
 
 import type { Resources } from './resources.ts'

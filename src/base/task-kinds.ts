@@ -60,27 +60,15 @@ const isTaskKind = (word: unknown): word is TaskKind =>
 
 /** Set for a command that a rule has started. It lists the rules that led to the command, separated by spaces. */
 export const CAUSED_BY_VARIABLE = 'POPULI_CAUSED_BY'
-/** Marks a self-test. Unlike a field of the request, a variable passes through nodes of any version. */
+/** Marks a self-test. */
 export const SELF_TEST_ENV = { POPULI_SELF_TEST: '1' } as const
 
-/** The fields of a task view that tell its kind. Nodes before version 0.6 name no kind. */
+/** A task view, or the detail of an event. */
 interface ListedFacts {
   readonly kind?: string | undefined
-  readonly argv?: readonly string[]
-  readonly terminal?: boolean | undefined
-  readonly restartsAlways?: boolean | undefined
-  readonly schedule?: string | undefined
-  readonly model?: string | undefined
 }
 
-export function kindOfView({ kind, argv, terminal, restartsAlways, schedule, model }: ListedFacts): TaskKind {
-  if (isTaskKind(kind)) return kind
-  if (argv?.[2] === 'eval "$START_SSHD"') return 'connection'
-  if (model !== undefined) return 'model'
-  if (schedule !== undefined) return 'scheduled'
-  if (restartsAlways) return 'server'
-  return terminal ? 'shell' : 'job'
-}
+export const kindOfView = ({ kind }: ListedFacts): TaskKind => (isTaskKind(kind) ? kind : 'job')
 
 export const traitsOfView = (view: ListedFacts): TaskTraits => TASK_KINDS[kindOfView(view)]
 

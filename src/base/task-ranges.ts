@@ -1,5 +1,5 @@
 /**
- * The released format of a set of tasks: inclusive ranges of ids. It works because the members of an array and the ranks of a group have
+ * The stored format of a set of tasks: inclusive ranges of ids. It works because the members of an array and the ranks of a group have
  * the ids that follow its own. Other code uses a set only through these functions.
  */
 import type { TaskId } from './ids.ts'

@@ -1,5 +1,5 @@
 /**
- * Tells the work of a command that has exited from what it has merely left running (ADR 0158): `nohup python3 train.py &` as the last
+ * Tells the work of a command that has exited from what it has merely left running (ADR 0159): `nohup python3 train.py &` as the last
  * line of a script from the `tensorboard &` before its training.
  */
 

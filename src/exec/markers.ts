@@ -26,12 +26,8 @@ const SERVICE_VARIABLES = [
   'LISTEN_FDNAMES',
 ]
 
-/** malloc settings that the `populi` shebang line sets for the node only. Services installed by version 0.2 use the second entry. */
-const ALLOCATOR_SETTINGS = [
-  'MALLOC_MMAP_THRESHOLD_=1048576',
-  'MALLOC_MMAP_THRESHOLD_=131072',
-  'MALLOC_TRIM_THRESHOLD_=131072',
-]
+/** malloc settings that the `populi` shebang line sets for the node only. */
+const ALLOCATOR_SETTINGS = ['MALLOC_MMAP_THRESHOLD_=1048576', 'MALLOC_TRIM_THRESHOLD_=131072']
 
 /** Computes the id that marks all processes started by this node. It is a hash of `directory`'s path and identity; the folder must exist. */
 export function computeOwnerId(directory: string): string {

@@ -121,7 +121,7 @@ export const commandSchema = z.discriminatedUnion('kind', [
   /** Reattaches to a command that survived a node restart: the guardian replays its buffered output, then sends new events. */
   executionMessage('resume', {}),
   executionMessage('release', {}),
-  /** Replaces `endAt` of a command that may outlive the node. Guardians before version 0.7 do not know it. */
+  /** Replaces `endAt` of a command that may outlive the node. A guardian that lacks a message closes the connection at it. */
   executionMessage('end-at', { endAt: bootMsSchema }),
   /** Ends all commands, each with its grace period, and then the guardian. */
   z.strictObject({ kind: z.literal('shut-down') }),

@@ -19,7 +19,7 @@ export interface SurvivingCommandControl {
   takeSurvivors(): readonly SurvivingCommandState[]
   /** Tells the guardian the layout of a task's output and how much of it is stored. Call before storing the output that the new spans describe. */
   reportOutput(executionId: ExecutionId, progress: OutputProgress): void
-  /** Replaces `endAt`. Only for a command that a node of version 0.7 or later has started. */
+  /** Replaces `endAt`. Call it only if the offer record says that the command's guardian can do that. */
   setEndAt(executionId: ExecutionId, endAt: BootMs): void
   /** Lets the guardian forget a command, once its outcome is stored durably. If the command is still running, it is ended. */
   release(executionId: ExecutionId): void

@@ -90,7 +90,7 @@ export const EXEC_LIMITS = {
    * on Linux, because an acknowledgement also waits for the disk.
    */
   outputWindowBytesMax: 8 * MiB,
-  /** Standard input of one task that was passed on and that the command has not read. It is kept in case it must be sent again. Released workers drop input beyond it. At the limit, one more piece is gathered, and then the sender waits. */
+  /** Standard input of one task that was passed on and that the command has not read. It is kept in case it must be sent again. Workers drop input beyond it. At the limit, one more piece is gathered, and then the sender waits. */
   inputWindowBytesMax: MiB,
   /** One message with standard input: two of them and a full pipe fit into the window. A larger piece is divided. */
   inputPieceBytesMax: 448 * KiB,
