@@ -48,7 +48,6 @@ export function identityOf(name: string): Identity {
     nodeId: name,
     scopeId: 'simulated',
     rootPublicKey: ROOT_KEY.publicKey,
-    rootKey: ROOT_KEY,
   } as unknown as Identity
 }
 

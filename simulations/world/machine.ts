@@ -403,7 +403,6 @@ export class Machine implements Endpoint {
         ...(this.steps && { container_engine: 'podman' }),
         features: [...LOG_FEATURES.known],
       }),
-      keepRootKey: () => Promise.resolve(),
       fatal: (error) => this.gaveUp(life, error),
     }
     const node = new MeshNode(init)

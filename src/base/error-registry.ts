@@ -107,6 +107,12 @@ export const ERRORS = {
     5,
     'connect the two directly, as with WireGuard or Tailscale, or keep an admin on that reaches both and may relay',
   ),
+  'net.other_protocol': entry(
+    '{node} runs populi {version}, which cannot talk to populi {own} on {self}',
+    503,
+    5,
+    'install populi {wanted} on {older}, and run `populi service restart` there',
+  ),
   'net.proxy_failed': entry(
     'the SOCKS5 proxy {proxy} made no connection ({reason})',
     503,

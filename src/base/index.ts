@@ -51,6 +51,7 @@ export {
   limitExceeded,
   listRegisteredErrors,
   namesMissingPath,
+  namesOtherProtocol,
   type SerializedError,
   toCodedError,
 } from './errors.ts'
@@ -94,6 +95,7 @@ export { countStreamedBytes } from './passing-buffers.ts'
 export { findPathWords, type PathWord, resolvePathWord } from './path-words.ts'
 export { findFirstDifference, isPlainData, requireEncodableData } from './plain-data.ts'
 export { BUBBLEWRAP_HINTS, bundleNameOf, PROJECT_TOOLS } from './project-tools.ts'
+export { FIRST_PROTOCOL_NUMBER, PROTOCOL_NUMBER } from './protocol.ts'
 export {
   ACCELERATE_VARIABLES,
   COMPILER_VARIABLE,

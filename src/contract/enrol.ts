@@ -28,7 +28,8 @@ function id<Id extends string>(check: (value: string) => Id, message: string) {
 }
 
 export const enrolRequestSchema = z.object({
-  version: z.literal(1),
+  /** The protocol number of the joining machine. The fields of this request never change, so that a mesh of another protocol can say why it refuses. */
+  version: z.int().positive(),
   inviteId: z
     .custom<InviteId>((value) => typeof value === 'string' && INVITE_ID.test(value), 'expected an invite id')
     .meta({ type: 'string', pattern: INVITE_ID.source }),
@@ -45,8 +46,6 @@ export const enrolRequestSchema = z.object({
   proof: base64urlBytesSchema(32),
   /** Ed25519 signature of the same fields with the peer key. It proves that the machine holds this key. */
   keyProof: base64urlBytesSchema(64),
-  /** Features that the joining machine supports. Version 0.1 sends none, and its proofs do not cover them. */
-  features: z.array(z.string().max(LIMITS.idBytesMax)).max(LIMITS.featuresMax).optional(),
 })
 export type EnrolRequest = z.output<typeof enrolRequestSchema>
 
@@ -54,7 +53,7 @@ export const enrolAnswerSchema = z.object({
   version: z.literal(1),
   /** The mesh's root public key. The joining machine checks it against the fingerprint in the invite. */
   rootPublicKey: base64urlBytesSchema(32),
-  /** Credential and roster, signed with the root key and encrypted for the holder of the invite. */
+  /** Credential and roster, signed by the inviting machine and encrypted for the holder of the invite. */
   sealed: base64urlBytesSchema(1, LIMITS.enrolAnswerBytesMax),
 })
 export type EnrolAnswer = z.output<typeof enrolAnswerSchema>

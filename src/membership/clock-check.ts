@@ -15,8 +15,7 @@ export interface ClockSample {
   /** The peer's process generation. Samples from different generations are not compared, because the peer's boot clock may have been reset. */
   readonly life: number
   readonly clockMs: number
-  /** Absent for nodes of version 0.1. */
-  readonly wallMs: number | undefined
+  readonly wallMs: number
   readonly sentAt: BootMs
   readonly answeredAt: BootMs
   /** The wall clock of this machine at `answeredAt`. */

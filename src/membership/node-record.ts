@@ -3,8 +3,8 @@
  * its field names, plus additive fields of this mesh. A record contains only claims of its owner: `quarantined` and
  * `maintenance` are the owner's view, and `last_seen_unix_ms` is a time of the owner's clock.
  *
- * Fields that this version does not know are kept unchanged, so that an older node between two newer ones loses
- * nothing. They must be plain data (representable in JSON), because the façade passes records on as JSON. The contract
+ * Unknown fields are kept unchanged, because legacy clients may add their own and the signature covers all
+ * of them. They must be plain data (representable in JSON), because the façade passes records on as JSON. The contract
  * allows any text in enum-like fields (`visibility`, `trust_tier`, ...), and so does this schema.
  */
 import { z } from 'zod'
@@ -213,7 +213,7 @@ export const nodeRecordSchema = z
     gpus: list(gpuSchema, LIMITS.gpuDevicesMax),
     /** The memory in MiB that a new task may use on each of `gpus`. It is rounded, so that it seldom changes. */
     gpu_free_mib: list(z.number().int().nonnegative(), LIMITS.gpuDevicesMax),
-    /** Like `gpus` and `gpu_free_mib`, for AMD, with an architecture such as `gfx1030` in `compute`. Separate, because older nodes treat all `gpus` as NVIDIA. */
+    /** Like `gpus` and `gpu_free_mib`, for AMD, with an architecture such as `gfx1030` in `compute`. Separate, because legacy clients treat all `gpus` as NVIDIA. */
     amd_gpus: list(gpuSchema, LIMITS.gpuDevicesMax),
     amd_gpu_free_mib: list(z.number().int().nonnegative(), LIMITS.gpuDevicesMax),
     /** Free space on the node for files uploaded with tasks. It is measured and rounded, so that it seldom changes. */

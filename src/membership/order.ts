@@ -45,7 +45,7 @@ const about = {
   reason: z.string().min(1).max(LIMITS.orderReasonCharsMax).optional(),
 }
 
-/** The name of a legacy client, if the order also holds after the client has left and joined again. Versions before 0.7 ignore it. */
+/** The name of a legacy client, if the order also holds after the client has left and joined again. */
 const clientName = z.string().min(1).max(LIMITS.legacyNodeIdBytesMax).optional()
 
 const quarantine = z.object({ field: z.literal('quarantine'), ...about, clientName })

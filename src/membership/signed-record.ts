@@ -21,7 +21,7 @@ export const signedRecordSchema = z.object({
 
 export type SignedRecord = Readonly<z.output<typeof signedRecordSchema>>
 
-/** Encodes the bytes that a record's signature covers. Verifiers, including version 0.1, rebuild them from the decoded record. */
+/** Encodes the bytes that a record's signature covers. Verifiers rebuild them from the decoded record. */
 export function encodeRecordForSigning(
   peer: PeerId,
   generation: number,

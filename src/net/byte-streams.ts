@@ -1,7 +1,4 @@
-/**
- * Byte streams between connected nodes, opened on demand. Their protocol is not in `PROTOCOLS`: a link requires the peer to answer every
- * protocol in that list, so nodes of older versions could not connect.
- */
+/** Byte streams between connected nodes, opened on demand. */
 import type { Duplex } from 'node:stream'
 import type { Connection, Stream } from '@libp2p/interface'
 import { CodedError, LIMITS, limitExceeded, type PeerId, type ScopeId } from '../base/index.ts'

@@ -9,14 +9,16 @@ import { type KadDHT, passthroughMapper } from '@libp2p/kad-dht'
 import { type Ping, ping } from '@libp2p/ping'
 import { createLibp2p } from 'libp2p'
 import { LIMITS, type ScopeId } from '../base/index.ts'
+import { readInstalledVersion } from '../os/index.ts'
 import { selectAnnouncedAddresses } from './addresses.ts'
 import type { Dialler } from './dialler.ts'
 import { createNoiseEncrypter } from './encrypter.ts'
+import { formatGreeting } from './greeting.ts'
 import { DynamicListeners } from './listeners.ts'
 import { createOnDemandKadDht } from './locate.ts'
 import { createYamuxMuxer } from './muxer.ts'
 import { compareAddressRanks } from './nearness.ts'
-import { gossipTopic, kadProtocol, libp2pProtocolPrefix } from './protocols.ts'
+import { gossipTopic, identifyProtocolPrefix, kadProtocol, libp2pProtocolPrefix } from './protocols.ts'
 import type { Relays } from './relays.ts'
 import type { NetSettings } from './settings.ts'
 
@@ -47,7 +49,7 @@ export function createLibp2pHost(init: HostInit): Promise<Libp2pHost> {
   return createLibp2p<Services>({
     start: false,
     privateKey: init.privateKey,
-    nodeInfo: { userAgent: 'populi' },
+    nodeInfo: { userAgent: formatGreeting(readInstalledVersion()) },
     addresses: {
       listen: [...init.listen],
       appendAnnounce: [...init.announce],
@@ -85,7 +87,13 @@ function services({ scopeId, settings, relays }: HostInit) {
     listeners: (components: ConstructorParameters<typeof DynamicListeners>[0]) =>
       new DynamicListeners(components),
     // Identify is run manually on confirmed links only. It makes gossip and Kad-DHT open streams, which would be lost silently on a duplicate connection.
-    identify: identify({ protocolPrefix, runOnConnectionOpen: false }),
+    identify: identify({
+      protocolPrefix: identifyProtocolPrefix(scopeId),
+      runOnConnectionOpen: false,
+      // The greeting may still be under way when the link is confirmed.
+      maxInboundStreams: 2,
+      maxOutboundStreams: 2,
+    }),
     identifyPush: identifyPush({ protocolPrefix }),
     ping: ping({ protocolPrefix }),
     ...(relays && { relay: relays.server }),

@@ -4,6 +4,7 @@
  *
  * - There is one confirmed connection per peer. A stranger gets no stream, no gossip and no address. Neighbours are
  *   kept connected; other peers are connected to while they are wanted or used.
+ * - A peer with another protocol number is never connected. Only its greeting is read.
  * - A peer that cannot be dialled is connected to through a relay, until a direct path appears.
  * - Messages of a peer and protocol arrive whole, in order, and never from before its last `disconnected` event. They
  *   can be lost when a stream or connection ends, so each protocol retries by its own rules.
@@ -16,6 +17,7 @@
 export { formatTcpMultiaddr, parseTcpEndpoint } from './addresses.ts'
 export type { TrafficCounts } from './counters.ts'
 export { findFreePort } from './free-port.ts'
+export type { Greeting } from './greeting.ts'
 export { peerIdOfSeed } from './identity.ts'
 export { isInLocalSubnet, isOverlayAddress, isWorsePath, type LinkPath } from './link-path.ts'
 export { MeshNetwork } from './mesh-network.ts'

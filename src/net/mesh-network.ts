@@ -1,8 +1,18 @@
 /** The node's API for peer connections, messages and gossip. The node decides which peers to admit and connect to. `index.ts` lists the guarantees. */
 
+import type { Connection } from '@libp2p/interface'
 import { multiaddr } from '@multiformats/multiaddr'
 import type { Clock, Random, ScopeId } from '../base/index.ts'
-import { assert, CodedError, LIMITS, type Logger, type PeerId, present } from '../base/index.ts'
+import {
+  assert,
+  CodedError,
+  FIRST_PROTOCOL_NUMBER,
+  LIMITS,
+  type Logger,
+  type PeerId,
+  PROTOCOL_NUMBER,
+  present,
+} from '../base/index.ts'
 import { AddressWatch } from './address-watch.ts'
 import { isOnOtherMachine, parseListenAddress, stripPeerId } from './addresses.ts'
 import { ByteStreamService } from './byte-streams.ts'
@@ -17,8 +27,9 @@ import {
 import { describeLibp2pError } from './failure.ts'
 import { createConnectionGate } from './gate.ts'
 import { GossipService } from './gossip.ts'
+import { type Greeting, readGreeting, type VersionGuesser } from './greeting.ts'
 import { createLibp2pHost, type Libp2pHost } from './host.ts'
-import { peerIdOfSeed, privateKeyOfSeed } from './identity.ts'
+import { fromLibp2pPeerId, peerIdOfSeed, privateKeyOfSeed } from './identity.ts'
 import { reachableAddresses } from './interfaces/index.ts'
 import type { Link } from './link.ts'
 import { readConnectionAddresses, readRelay } from './link-ends.ts'
@@ -35,6 +46,9 @@ import { PeerReconnector } from './reconnector.ts'
 import { type RelayRules, Relays } from './relays.ts'
 import { DEFAULT_NET_SETTINGS, type NetSettings } from './settings.ts'
 import { toNetworkStartError } from './start-failure.ts'
+
+/** How long a peer of another protocol has to read this node's greeting, after this node has read the peer's. */
+const GREETING_GRACE_MS = 500
 
 interface Running {
   readonly host: Libp2pHost
@@ -58,6 +72,7 @@ export class MeshNetwork {
   private readonly nearerPaths: PathUpgrader
   private readonly facts = new WeakMap<Link, PeerConnectionInfo>()
   private readonly handlers: NetworkEventDispatcher
+  private greetingHandler: ((peer: PeerId, greeting: Greeting) => void) | undefined
   private running: Running | undefined
 
   /** @throws CodedError `input.invalid` for an address that is not a TCP multiaddr. */
@@ -295,6 +310,11 @@ export class MeshNetwork {
     this.handlers.onPeer(handler)
   }
 
+  /** Sets the handler for the greeting that an admitted peer gives on each new connection. */
+  onGreeting(handler: (peer: PeerId, greeting: Greeting) => void): void {
+    this.greetingHandler = handler
+  }
+
   /** Sends a small announcement to every peer of the scope. @throws CodedError `limit.exceeded`; `node.stopping` when not started. */
   async publish(message: Uint8Array): Promise<void> {
     if (this.running === undefined) throw new CodedError('node.stopping')
@@ -390,7 +410,10 @@ export class MeshNetwork {
 
   private async listenTo(host: Libp2pHost): Promise<void> {
     host.addEventListener('connection:open', ({ detail }) =>
-      this.ifRunning(host, () => this.links.onConnection(detail)),
+      this.ifRunning(host, () => {
+        this.links.onConnection(detail)
+        void this.greet(host, detail)
+      }),
     )
     host.addEventListener('connection:close', ({ detail }) =>
       this.ifRunning(host, () => this.links.onConnectionClosed(detail)),
@@ -402,6 +425,18 @@ export class MeshNetwork {
         (stream, connection) => this.ifRunning(host, () => this.links.onStream(protocol, stream, connection)),
         { maxInboundStreams: LIMITS.peerStreamsMax, maxOutboundStreams: LIMITS.peerStreamsMax },
       )
+  }
+
+  /** No link can be confirmed between two protocols, because their streams have other names. The greeting says why, and ends the attempt. */
+  private async greet(host: Libp2pHost, connection: Connection): Promise<void> {
+    const peer = fromLibp2pPeerId(connection.remotePeer)
+    const greeting = await readGreeting(host.services.identify, connection, this.init.guessVersion)
+    if (peer === undefined || greeting === undefined) return
+    this.ifRunning(host, () => this.greetingHandler?.(peer, greeting))
+    if (greeting.protocol === PROTOCOL_NUMBER) return
+    const reason = new CodedError('operation.cancelled', { what: 'the connection (another protocol)' })
+    const graceMs = greeting.protocol === FIRST_PROTOCOL_NUMBER ? 0 : GREETING_GRACE_MS
+    setTimeout(() => connection.abort(reason), graceMs).unref()
   }
 
   /** Runs `action` only if `host` is still running. A stopping host's events are ignored, because its links are already closed. */
@@ -457,6 +492,7 @@ export interface MeshNetworkInit {
   readonly proxy?: string | undefined
   /** Whether `peer` belongs to the mesh. Called after the Noise handshake of every inbound and outbound connection. Must not throw. */
   readonly isAdmitted: (peer: PeerId) => boolean
+  readonly guessVersion?: VersionGuesser | undefined
   readonly logger: Logger
   readonly random: Random
   readonly clock: Clock

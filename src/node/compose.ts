@@ -20,7 +20,6 @@ import { createLastSeenLookup } from './events/event-log.ts'
 import { createExecutionParts, type ExecutionParts } from './execution-parts.ts'
 import type { Host, NodeFeature } from './host.ts'
 import { writeLeftMeshMarker } from './identity/index.ts'
-import { storeOrDeleteRootKey } from './identity/key-file.ts'
 import { createNodeRecordSigner } from './identity/record-signer.ts'
 import { EnrolmentService } from './joining/enrolment.ts'
 import { readInviteState, WordInviteServer } from './joining/shown-invite.ts'
@@ -59,7 +58,7 @@ export async function composeNode(
   { features, readConfig, lifecycle, delegation }: Given,
 ): Promise<ComposedNode> {
   const { dataDir, config, identity, hooks, events } = opened
-  const network = createNetwork(opened)
+  const network = createNetwork(opened, features)
   const execution = createExecutionParts(opened, delegation)
   const facadeUrls = (which?: 'listening'): readonly string[] => [
     ...(which ? [] : config.announceUrls),
@@ -194,7 +193,6 @@ async function createMeshNode(opened: OpenNodeResources, adapters: Adapters): Pr
     keepGeneration: (generation) => saveGeneration(stores.meta, generation),
     recordSigner: createNodeRecordSigner(identity.key),
     ownRecord: (runningTasks) => ownRecord(opened, adapters, runningTasks),
-    keepRootKey: (rootKey) => storeOrDeleteRootKey(dataDir, rootKey),
   })
 }
 
@@ -215,7 +213,6 @@ function ownRecord(
     addresses: network.addresses().slice(0, LIMITS.addressesMax),
     ...(unused.length > 0 && { unused_addresses: unused }),
     facade_urls: facadeUrls().slice(0, LIMITS.addressesMax),
-    // Must be false if this node cannot run commands: released versions ignore `no_commands`, and decide by this field whether to send tasks.
     remote_execute: config.remote.lends && !config.runsNoCommands,
     ...(config.runsNoCommands && { no_commands: { lends: config.remote.lends } }),
     ...(!config.remote.remoteExecute && { remote_off: true }),
@@ -224,7 +221,6 @@ function ownRecord(
     provider: config.provider,
     functions: execution.functions.names,
     running_tasks: runningTasks,
-    // Non-admins advertise `never`, because a version 0.1 leader does not check roles.
     voter_policy: isAdmin ? config.voterPolicy : 'never',
     ...(config.isVoterPolicySet && { voter_policy_set: true }),
     witness: isAdmin && config.witness,
@@ -241,7 +237,7 @@ function createEnrolment(
   return new EnrolmentService({
     ...opened,
     ...where,
-    heldRootKey: () => node.rootKeys.rootKey,
+    version: VERSION,
     authority: node.client,
     driver: node.authority,
     members: () => node.membership.members(),

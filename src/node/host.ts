@@ -63,6 +63,8 @@ export interface NodeFeature<Of extends Calls = Calls, Service = unknown>
   }>
   /** Brings a data directory to today's format. It is called only for one that has another, before any feature is loaded. */
   migrate?(context: MigrationContext): Promise<void>
+  /** Names the version of a peer whose greeting does not. */
+  readonly guessVersion?: (libp2pProtocols: readonly string[]) => string
 }
 
 /** Collects the dependencies that a feature needs to serve requests from other machines and check their access. */

@@ -3,6 +3,7 @@
 import type { Facade } from '../http/index.ts'
 import { formatTcpMultiaddr, MeshNetwork } from '../net/index.ts'
 import type { NodeConfig } from './config/index.ts'
+import type { NodeFeature } from './host.ts'
 import type { AddressListener, ListenerManager } from './listening.ts'
 import { PeerAddressDiscovery } from './members/address-discovery.ts'
 import { LEAVE_GRACE_MS } from './mesh/expulsion-effects.ts'
@@ -10,7 +11,7 @@ import type { MeshNode } from './mesh/mesh-node.ts'
 import type { OpenNodeResources } from './open-node.ts'
 
 /** The network starts without listeners; they are opened later (see `listening.ts`). */
-export function createNetwork(opened: OpenNodeResources): MeshNetwork {
+export function createNetwork(opened: OpenNodeResources, features: readonly NodeFeature[]): MeshNetwork {
   const { config, clock, random, logger, identity, registry, isolation } = opened
   return new MeshNetwork({
     privateKeySeed: identity.key.exportSeed(),
@@ -19,6 +20,7 @@ export function createNetwork(opened: OpenNodeResources): MeshNetwork {
     announce: config.announce,
     proxy: config.proxy,
     isAdmitted: (peer) => !isolation.isCut() && registry.isAdmitted(peer),
+    guessVersion: features.find(({ guessVersion }) => guessVersion)?.guessVersion,
     logger,
     random: random.fork(),
     clock,

@@ -96,6 +96,7 @@ test('join takes the invite as an argument or, with -, from standard input', asy
   })
   const { text: invite } = createInvite({
     rootPublicKey: SigningKey.generate().publicKey,
+    hostKey: SigningKey.generate().publicKey,
     urls: ['http://192.168.1.4:9847'],
     ttlMs: 60_000,
     nowUnixMs: 0,

@@ -16,9 +16,6 @@ test.each([
   'submit --retries 2 x',
   'submit --after 17 x',
   'submit --array 1-3 x',
-  'invite --role worker',
-  'invite --for 7d',
-  'invite --like attic',
 ])('`%s` does not reach a node of version 0.1, which would ignore the option', async (line) => {
   const control = olderNode()
   const invite = vi.spyOn(control, 'invite')

@@ -98,16 +98,6 @@ test('nodes: role and end of a machine are shown if they are not the usual ones'
   expect(nodes[2]).toContain('on      worker until 2026-12-27 08:00 UTC')
 })
 
-test('nodes: a version that is too old for the mesh, and one that keeps something off', async () => {
-  const control = new FakeControl()
-  control.nodes = async () =>
-    NODES.map((node) => ({ ...node, update: { isNeeded: node.self, features: ['wide_leases'] } }))
-  const nodes = (await cli(['nodes'], { control })).out.split('\n')
-  expect(nodes[0]).toContain('REMOTE  UPDATE')
-  expect(nodes[1]).toContain('off     needed: the mesh uses wide_leases')
-  expect(nodes[2]).toContain('on      would allow wide_leases')
-})
-
 test('status and nodes: labels, and an address that is gone', async () => {
   const control = new FakeControl()
   control.currentStatus = { ...STATUS, labels: ['pool=train', 'big'], peerAddresses: [] }

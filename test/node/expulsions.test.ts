@@ -1,7 +1,6 @@
 /** What expelling a machine means at every node (ADR 0047). */
 
 import { afterEach, describe, expect, it } from 'vitest'
-import { LOG_FEATURES } from '../../src/authority/index.ts'
 import { encode, type PeerId, toCodedError, unixMs } from '../../src/base/index.ts'
 import { encodeOrderStatement, type OrderStatement } from '../../src/membership/index.ts'
 import type { ExpulsionView } from '../../src/node/control/views/expulsion-view.ts'
@@ -13,8 +12,8 @@ import { entryOf, peerOf, VirtualMesh, type VirtualNode } from './support/virtua
 
 let mesh: VirtualMesh
 
-async function start(names: readonly string[], voters: number, version = LOG_FEATURES): Promise<void> {
-  mesh = await VirtualMesh.start(names, {}, {}, Object.fromEntries(names.map((name) => [name, version])))
+async function start(names: readonly string[], voters: number): Promise<void> {
+  mesh = await VirtualMesh.start(names)
   await mesh.time.until(`${voters} voters`, () => votersNow().length === voters)
   await mesh.time.until('everybody is alive to everybody', () =>
     mesh.nodes.every(({ node }) => node.membership.members().every(({ status }) => status === 'alive')),
@@ -303,21 +302,14 @@ describe('two machines that expel each other', () => {
 })
 
 describe('a machine that leaves', () => {
-  it.each([
-    ['has own keys', LOG_FEATURES.known, false],
-    ['still uses the root key', new Set<string>(['expulsions']), true],
-  ])(
-    'whose mesh %s: gives up the only vote first, and hears that the others know it',
-    async (_, known, isRoot) => {
-      await start(['a', 'b'], 1, { ...LOG_FEATURES, known })
-      expect(votersNow()).toEqual([peerOf('a')])
-      expect(await expel('a', 'a')).toMatchObject({ confirmed: ['b'], silent: [], votes: 'enough' })
-      await mesh.time.run(1000)
-      expect(mesh.get('b').transport.connectedPeers()).toEqual([])
-      expect(mesh.get('b').node.authority.governs).toBe(true)
-      expect(mesh.get('b').rootKey !== undefined).toBe(isRoot)
-    },
-  )
+  it('gives up the only vote first, and hears that the others know it', async () => {
+    await start(['a', 'b'], 1)
+    expect(votersNow()).toEqual([peerOf('a')])
+    expect(await expel('a', 'a')).toMatchObject({ confirmed: ['b'], silent: [], votes: 'enough' })
+    await mesh.time.run(1000)
+    expect(mesh.get('b').transport.connectedPeers()).toEqual([])
+    expect(mesh.get('b').node.authority.governs).toBe(true)
+  })
 
   it('stays while the others have no majority without it, unless it is forced', async () => {
     await start(['a', 'b'], 1)

@@ -1,4 +1,4 @@
-/** Each sample is a method, a request and its answer in hex, as the code wrote them before requests were declared with `peerRequest`. */
+/** Each sample is a method, a request and its answer in hex, in today's protocol. A released line changes only with the protocol number. */
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { declarations } from '../node/support/declarations.ts'
@@ -16,7 +16,7 @@ test('every request has a sample', async () => {
   expect(requests.map(({ name }) => name).sort()).toEqual(SAMPLES.map(([name]) => name))
 })
 
-test.each(SAMPLES)('%s reads and writes the bytes of the released versions', async (name, ...sample) => {
+test.each(SAMPLES)('%s reads and writes the pinned bytes', async (name, ...sample) => {
   const request = (await declarations()).requests.find((one) => one.name === name) ?? expect.fail()
   for (const [at, body] of [request.input, request.output].entries()) {
     const bytes = Buffer.from(sample[at] ?? '', 'hex')

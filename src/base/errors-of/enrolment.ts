@@ -74,29 +74,23 @@ export const ENROLMENT_ERRORS = {
     4,
     'choose another node id with --node-id; if that machine is gone for good, `populi admin retire {node} --yes` frees its node id',
   ),
-  'enrol.node_id_not_free_yet': entry(
-    'node id "{node}" still belongs to a retired machine, because these nodes run a version of populi that cannot reassign it: {outdated}',
-    409,
-    4,
-    'update populi on those nodes, or choose another node id with --node-id',
-  ),
   'enrol.rate_limited': entry(
     'this address has made too many attempts to join',
     429,
     5,
     'wait a minute, then try again',
   ),
-  'enrol.no_root_key': entry(
-    'this node cannot admit machines, because some machines of the mesh run version 0.1 of populi, and this one does not hold the root key',
-    503,
-    5,
-    'run `populi invite` on a voter, which `populi status --wide` names, or update populi on all machines first',
-  ),
   'enrol.outdated': entry(
-    'populi on the joining machine is too old for this mesh, which uses {features}',
+    'populi on the joining machine is too old for this mesh, which runs populi {version}',
     409,
     4,
-    'update populi on the joining machine, then join again; the invite is still valid',
+    'install populi {version} on the joining machine, then join again; the invite is still valid',
+  ),
+  'enrol.mesh_outdated': entry(
+    'populi on the machine that made the invite is too old for the joining machine',
+    409,
+    4,
+    'upgrade the machines of the mesh to the version that `populi --version` shows on the joining one, then join again',
   ),
   'enrol.key_not_held': entry(
     'the machine did not prove that it holds the key of {peer}',

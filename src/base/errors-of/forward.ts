@@ -38,12 +38,6 @@ export const PORT_FORWARD_ERRORS = {
     4,
     'name the port of another program',
   ),
-  'forward.too_old': entry(
-    'the version of populi on {node} cannot forward ports',
-    409,
-    4,
-    'update populi on {node} and start it again',
-  ),
   'forward.runs_here': entry(
     'port {port} belongs to this machine, so it needs no forward',
     409,

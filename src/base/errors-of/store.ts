@@ -122,10 +122,4 @@ export const STORE_ERRORS = {
     3,
     'if the folder was moved, start the node with its new path as --data-dir; if it was deleted, join again with a new invite',
   ),
-  'store.unfinished_init': entry(
-    '{path} holds the root key of a mesh whose founding was interrupted',
-    409,
-    4,
-    'run `populi init` again to finish it, or choose another folder with --data-dir',
-  ),
 } as const satisfies Record<string, ErrorEntry>

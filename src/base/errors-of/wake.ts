@@ -13,7 +13,7 @@ export const WAKE_ERRORS = {
     'no machine that is awake in the network of {node} ({networks}) can send it the magic packet',
     503,
     5,
-    'start a node with populi 0.3 or later in that network, and run `populi wake {node}`; a VPN does not carry the packet',
+    'start a node in that network, and run `populi wake {node}`; a VPN does not carry the packet',
   ),
   'wake.no_answer': entry(
     '{node} has not answered within {wait} after {senders} sent it the magic packet',

@@ -81,7 +81,7 @@ function outcomeText(outcome: ExpulsionView, now: number): string {
     silent.length > 0 &&
       `${joinWithAnd(silent)} did not answer. A machine that was off hears of it when it meets one that knows it.`,
     outdated.length > 0 &&
-      `Update populi on ${joinWithAnd(outdated)}: the version there gives ${names} no tasks, but still talks to ${expelled.length === 1 ? 'it' : 'them'}.`,
+      `${joinWithAnd(outdated)} cannot hear of it until all machines run the same version; \`populi nodes\` shows which to upgrade.`,
     tasks > 0 && `Tasks of ${names} that were running on this machine and end now: ${tasks}.`,
     invites > 0 && `Open invites that are void: ${invites}.`,
     leasesEndInMs > 0 &&

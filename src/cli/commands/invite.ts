@@ -2,7 +2,6 @@ import type { Command } from 'commander'
 import { isErrorWithCode, LIMITS, quoteForShell, ROLES, type Role } from '../../base/index.ts'
 import type { InviteRequest, InviteView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { checkNodeSupportsOptions } from '../older-node.ts'
 import { choiceOptionParser, durationOptionParser } from '../options.ts'
 import { formatAsRolePhrase } from '../render/role.ts'
 import { printable } from '../render/text.ts'
@@ -23,11 +22,6 @@ export function addInviteCommand(cli: Cli, program: Command): void {
       'populi invite --like attic',
     ],
     run: async ({ ttl = 15 * 60_000, role, for: forMs, like }) => {
-      await checkNodeSupportsOptions(cli, {
-        '--role': role === 'admin' ? undefined : role,
-        '--for': forMs,
-        '--like': like,
-      })
       const made = await inviteWithRetries(cli, { ttlMs: ttl, role, forMs, like })
       await cli.answer(made, ({ invite }) => `${invite}\n`)
       if (cli.json) return

@@ -6,7 +6,7 @@ import { formatActiveOrders, formatLinkStatus, hasLinkProblem, shortenGpuName } 
 import type { Colour } from '../render/paint.ts'
 import { formatRoleWithExpiry, isPermanentAdmin } from '../render/role.ts'
 import { type Column, renderTable } from '../render/table.ts'
-import { truncateToWidth } from '../render/text.ts'
+import { printable, truncateToWidth } from '../render/text.ts'
 import { ago, formatClockSkew } from '../render/time.ts'
 import { awaitBestEffort } from '../unless-slow.ts'
 
@@ -22,7 +22,8 @@ export function addNodesCommand(cli: Cli, program: Command): void {
       const nodes = await cli.client.nodes()
       const rows = cli.json ? [] : await rowsOf(cli, nodes)
       const display = wide ? { ...cli.display, width: undefined } : cli.display
-      await cli.answer(nodes, () => renderTable(columns(rows, wide), rows, display))
+      const advice = nodes.flatMap(({ update }) => (update?.advice ? `${printable(update.advice)}.\n` : []))
+      await cli.answer(nodes, () => renderTable(columns(rows, wide), rows, display) + advice.join(''))
     },
   }).option('--wide', 'also show votes, connections, versions and addresses')
 }
@@ -34,7 +35,7 @@ interface Row extends NodeView {
 
 async function rowsOf(cli: Cli, nodes: readonly NodeView[]): Promise<readonly Row[]> {
   const askAll = () => Promise.all(cli.features.map((feature) => feature.runningTasks?.(cli) ?? []))
-  // Task names are best effort: they are fetched from the other machines, which a node older than 0.3 cannot do.
+  // Task names are best effort: they are fetched from the other machines.
   const [gpus, told] = await Promise.all([
     cli.client.gpus().catch(() => []),
     nodes.some(({ runningTasks }) => runningTasks > 0) ? awaitBestEffort(askAll()) : undefined,
@@ -74,7 +75,7 @@ const OPTIONAL_COLUMNS: readonly Column<Row>[] = [
   { title: 'ROLE', cell: roleOf },
   { title: 'FLEET', cell: ({ fleetRole }) => fleetRole },
   { title: 'DISK', cell: ({ disk }) => disk && DISKS[disk], colour: () => 'red' },
-  { title: 'UPDATE', cell: updateOf, colour: ({ update }) => (update?.isNeeded ? 'red' : 'yellow') },
+  { title: 'UPDATE', cell: updateOf, colour: () => 'red' },
   { title: 'LABELS', cell: ({ labels }) => (labels.length === 0 ? undefined : labels.join(',')) },
   { title: 'PATHS', cell: ({ paths }) => paths?.join(',') },
   { title: 'ORDERS', cell: formatActiveOrders, colour: () => 'yellow' },
@@ -111,13 +112,8 @@ function gpuProblemOf({ gpusWithheld }: NodeView): string | undefined {
   return `${gpusWithheld.length} withheld (${[...reasons].join(', ')})`
 }
 
-/** Features that the mesh or the node cannot use until populi is updated on the node. */
 function updateOf({ update }: NodeView): string | undefined {
-  if (update === undefined) return undefined
-  const [first, ...others] = update.features
-  return update.isNeeded
-    ? `needed: the mesh uses ${update.features.join(', ')}`
-    : `would allow ${first}${others.length > 0 ? ` and ${others.length} more` : ''}`
+  return update && (update.isNeeded ? 'needed' : 'needed here')
 }
 
 function clockOf({ clockAheadMs, unreliableClock }: NodeView): string | undefined {
@@ -138,7 +134,7 @@ const COLUMNS: readonly NodeColumn[] = [
   { title: 'NODE', cell: (node) => (node.self ? `${node.nodeId} (here)` : node.nodeId) },
   {
     title: 'STATUS',
-    cell: (node) => (node.isAsleep ? 'asleep' : node.status),
+    cell: (node) => (node.isAsleep ? 'asleep' : node.update ? 'cut off' : node.status),
     colour: (node) => (node.isAsleep ? 'dim' : STATUS_COLOURS[node.status]),
   },
   {
@@ -180,7 +176,7 @@ const COLUMNS: readonly NodeColumn[] = [
     cell: ({ taskNames }) => truncateToWidth(taskNames.join(', '), TASKS_WIDTH) || undefined,
     isNeeded: ({ taskNames }) => taskNames.length > 0,
   },
-  { title: 'VERSION', cell: (node) => node.version, isNeeded: never },
+  { title: 'VERSION', cell: (node) => node.version, isNeeded: ({ update }) => update !== undefined },
   {
     title: 'ADDRESSES',
     cell: ({ addresses, link }) => (addresses.length === 0 ? link?.remoteAddress : addresses.join(' ')),

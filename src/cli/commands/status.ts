@@ -1,11 +1,6 @@
 import type { Command } from 'commander'
 import { DAY_MS } from '../../base/index.ts'
-import {
-  type AuthorityView,
-  buildClockProblem,
-  type ProblemView,
-  type StatusView,
-} from '../../node/control/index.ts'
+import type { AuthorityView, ProblemView, StatusView } from '../../node/control/index.ts'
 import { refuseConflictingOptions } from '../array-options.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { sinceOptionParser } from '../options.ts'
@@ -67,8 +62,8 @@ function renderStatus(cli: Cli, status: StatusView, isWide: boolean): string {
     ['voters', authority.voters.join(', ')],
     ['learners', authority.learners.join(', ') || 'none'],
     ['advice', authority.advice, 'yellow'],
-    ...(status.warnings ?? []).map((warning) => ['warning', warning, 'red'] as const),
-    ...(status.problems ?? [])
+    ...status.warnings.map((warning) => ['warning', warning, 'red'] as const),
+    ...status.problems
       .filter((one) => !hasOwnLine(one, status))
       .map((one) => ['problem', problemText(one), 'yellow'] as const),
     ['log', `term ${authority.term}, commit ${authority.commitIndex}, applied ${authority.appliedIndex}`],
@@ -122,11 +117,8 @@ function withheldText({ gpusWithheld }: StatusView): string | undefined {
     .join('; ')
 }
 
-/** Nodes before version 0.3 send no list of problems. */
-function listClockLines({ problems, clocksApart = [] }: StatusView): readonly string[] {
-  return (problems ?? clocksApart.map(buildClockProblem)).flatMap(({ code, fault, remedy }) =>
-    code === 'clock.apart' ? `${fault}: ${remedy}` : [],
-  )
+function listClockLines({ problems }: StatusView): readonly string[] {
+  return problems.flatMap(({ code, fault, remedy }) => (code === 'clock.apart' ? `${fault}: ${remedy}` : []))
 }
 
 function authorityText({ role, leader }: AuthorityView): string {

@@ -65,7 +65,6 @@ function toldLines({ machines, tookMs }: NonNullable<SwitchesView['told']>, on: 
     : `It is off on ${joinWithAnd(obeyed)} as well, after ${formatMilliseconds(tookMs)}.`
   const others = machines.flatMap(({ node, outcome, error }) => {
     if (outcome === 'away') return [`${node} is away, and will follow when it is back.`]
-    if (outcome === 'too_old') return [`${node} cannot follow until populi is updated there.`]
     return outcome === 'failed' ? [`${node} has not confirmed: ${error}.`] : []
   })
   return obeyed.length === 0 ? others : [done, ...others]

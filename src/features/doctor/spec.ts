@@ -48,7 +48,7 @@ const firewall = z.lazy(() =>
     kind: z.enum(['ufw', 'firewalld', 'nft']),
     /** The chains of nftables that can drop incoming packets, such as `inet filter input`, as far as this account may see them. */
     chains: boundedList(short, LIMITS.firewallChainsMax),
-    /** Traffic passes the Hyper-V firewall of Windows first. Not a `kind`, because version 0.2 rejects unknown kinds. */
+    /** Traffic passes the Hyper-V firewall of Windows first. */
     isWsl: optional(z.boolean()),
   }),
 )
@@ -126,8 +126,6 @@ const member = z.lazy(() =>
     there: list(addressTrial),
     /** Probes from the peer to this node's addresses. Absent unless the peer has answered. */
     back: optional(reverseProbeSchema),
-    /** The peer's version is too old to probe this node's addresses in return. */
-    isTooOld: z.boolean(),
     /** The peer's state according to the local Tailscale, if the peer's machine can be identified in the tailnet. */
     tailnet: optional(z.object({ host: short, isOnline: z.boolean(), keyExpiresUnixMs: optional(number) })),
     /** The peer's diagnostics about its own machine. Set only when that peer is examined in detail. */

@@ -37,7 +37,7 @@ const dependsSchema = z.lazy(() =>
     needs: list(nodeDependentSchema),
     /** The number of further dependencies that did not fit into `needs`. */
     more: count,
-    /** Machines that are off or too old to answer. Their tasks, results and clients are missing in the list. */
+    /** Machines that did not answer. Their tasks, results and clients are missing in the list. */
     unasked: list(nodeIdField),
   }),
 )

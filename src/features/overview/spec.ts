@@ -66,11 +66,11 @@ const loadShape = {
   ...nodeGpusSchema.omit({ nodeId: true, self: true, isThere: true }).shape,
   /** `hour` is a GPU's usage history for the last hour. Absent if only the machine's gossiped record is known. */
   gpus: list(gpuSchema.extend({ hour: optional(gpuLastHourMetricsSchema) })),
-  /** Absent for a machine that has not reported, or has an older version. */
+  /** Absent for a machine that has not reported. */
   usage: optional(usageSchema),
-  /** When its node last started without having stopped, by its own clock. Absent if it never did, and before version 0.7. */
+  /** When its node last started without having stopped, by its own clock. Absent if it never did. */
   crashesUnixMs: optional(list(unixMsField)),
-  /** The tasks that have ended on its GPUs in the last hours. Absent for a machine without GPUs, and before version 0.7. */
+  /** The tasks that have ended on its GPUs in the last hours. Absent for a machine without GPUs. */
   gpuHistory: optional(gpuHistorySchema),
 }
 
@@ -145,7 +145,7 @@ const machineSchema = nodeSchema.extend({
     /** The age of the data. Absent for a machine that was never seen. */
     ageMs: absent(number),
     /** The reason why there is no current report. Absent when there is one. */
-    silence: optional(z.enum(['away', 'older_version', 'no_answer', 'not_allowed', 'too_many'])),
+    silence: optional(z.enum(['away', 'no_answer', 'not_allowed', 'too_many'])),
   }),
   moreTasks: count,
 })
@@ -176,8 +176,7 @@ export const overviewSchema = z.lazy(() =>
     /** Recently ended tasks, the newest first. */
     ended: list(meshTaskSchema),
     banners: list(problemSchema),
-    /** Absent before version 0.7. */
-    forecast: optional(forecastSchema),
+    forecast: forecastSchema,
   }),
 )
 export type OverviewView = z.infer<typeof overviewSchema>

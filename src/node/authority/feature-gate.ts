@@ -17,7 +17,6 @@ import {
 import { CodedError, featureNameForOption, type PeerId } from '../../base/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
 import type { Entry, RaftCore } from '../../raft/index.ts'
-import type { NodeView } from '../control/index.ts'
 import type { MemberRegistry } from '../members/member-registry.ts'
 import type { MembershipDriver } from '../members/membership-driver.ts'
 import type { OrdersDriver } from '../members/orders-driver.ts'
@@ -140,15 +139,6 @@ export class FeatureGate {
       const missing = isKnown ? this.missingAt(peer) : []
       return missing.length === 0 ? [] : [this.outdated(peer, missing)]
     })
-  }
-
-  /** The features that `peer` would gain from an update, and whether the log requires them. `undefined` if it supports all that this node does. */
-  updateOf(peer: PeerId): NodeView['update'] {
-    if (this.recordOf(peer) === undefined) return undefined
-    const missing = this.missingAt(peer)
-    if (missing.length > 0) return { isNeeded: true, features: missing }
-    const features = this.unknownTo(peer)
-    return features.length === 0 ? undefined : { isNeeded: false, features }
   }
 
   private missingHere(): readonly string[] {

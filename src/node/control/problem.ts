@@ -27,7 +27,7 @@ export const buildWarning = (text: string): Problem => ({ kind: 'warning', code:
 
 export const buildCaution = (text: string): Problem => ({ kind: 'caution', code: 'caution', fault: text })
 
-/** The field `problems` of a status. Released clients recognise a warning by its code. */
+/** The field `problems` of a status. All warnings have the code `warning` there. */
 export const buildProblemViews = (problems: readonly Problem[]): readonly ProblemView[] =>
   problems.flatMap(({ kind, text, node, subject, remedy, ...rest }): ProblemView | [] => {
     if (kind === 'caution') return []

@@ -46,7 +46,7 @@ export class MachineRecordBuilder {
   ): Omit<Partial<NodeRecord>, 'capabilities'> & { readonly capabilities: Capabilities } {
     const { config } = this
     const offered = config.advertiseGpu === false ? [] : found
-    // List AMD GPUs separately, because older nodes and legacy clients assume that every usable GPU supports CUDA.
+    // List AMD GPUs separately, because legacy clients assume that every usable GPU supports CUDA.
     const gpus = offered.filter(({ kind }) => kind !== 'amd')
     const amd = offered.filter(({ kind }) => kind === 'amd')
     const memory_free_bytes = this.coarse('memory', availableMemoryBytes() / MiB, memoryStepMib()) * MiB

@@ -1,7 +1,7 @@
 /**
  * A credential states that a peer id belongs to the scope under a node id, with a role and for a limited time. It names its issuer, the
- * machine that admitted the peer, which also signs it (ADR 0048). A credential without an issuer is a legacy one, signed by the mesh's
- * shared root key. The signature covers the statement's exact bytes, so they are stored and forwarded unchanged and never re-encoded.
+ * machine that admitted the peer, which also signs it (ADR 0048). A credential without an issuer, such as the founder's, is signed by
+ * the mesh's root key. The signature covers the statement's exact bytes, so they are stored and forwarded unchanged and never re-encoded.
  */
 import { randomBytes } from 'node:crypto'
 import { z } from 'zod'
@@ -25,7 +25,7 @@ import { scopeIdOfRootKey } from './scope.ts'
 import { publicKeyOfPeerId, SigningKey, verifySignature } from './signing-key.ts'
 
 const role = z.enum(['admin', 'worker', 'submitter', 'mesh'])
-/** `mesh` grants all roles, and is the only role in version 0.1. */
+/** `mesh` is the role of a credential that the root key signed. It grants all roles. */
 type CredentialRole = z.output<typeof role>
 
 /** A timestamp within the range of `Date`. */
@@ -41,7 +41,7 @@ const statement = z.object({
   serial: z.string().regex(/^[0-9a-f]{32}$/),
   notBeforeUnixMs: unixMsSchema,
   notAfterUnixMs: unixMsSchema,
-  /** The machine that signed the credential. Absent in legacy credentials, which the mesh's root key signed. */
+  /** The machine that signed the credential. Absent if the mesh's root key signed it. */
   issuer: z.string().transform(parsePeerId).optional(),
 })
 export type Credential = z.output<typeof statement>
@@ -69,7 +69,7 @@ interface Issuer {
 /** The size limit for a credential's signed statement. A typical one is about 300 bytes. */
 const STATEMENT_BYTES_MAX = 1024
 
-/** Creates and signs a credential. @param by the admitting machine, or the shared root key if the mesh still uses one. */
+/** Creates and signs a credential. @param by the admitting machine, or the root key for the founder. */
 export function issueCredential(by: SigningKey | Issuer, fields: CredentialFields): SignedCredential {
   const { nowUnixMs, forMs = LIMITS.credentialValidityMs } = fields
   const isRoot = by instanceof SigningKey

@@ -1,7 +1,7 @@
 /**
  * The answer to an enrolment request: the credential and the roster, bound to one request, signed by the inviting machine, and encrypted.
  *
- * The signature proves that the answer comes from the holder of the key that the invite pins: the inviting machine's key or the root key.
+ * The signature proves that the answer comes from the inviting machine, whose key the invite pins.
  * The new machine adopts the roster in the answer, so the other nodes need to prove nothing else to it. The answer contains the hash of
  * the request (nonce, peer id, name), so an older answer, or one for another peer, cannot be replayed. It is encrypted with a key derived
  * from the invite, because the roster's names and addresses are for invited peers only (promise P6) and anybody on a LAN can read HTTP.
@@ -22,8 +22,8 @@ import {
 } from './credential.ts'
 import { hashEnrolRequest } from './enrol-request.ts'
 import type { Invite, InviteRecord } from './invite.ts'
-import { rootFingerprintOf, scopeIdOfRootKey } from './scope.ts'
-import { peerIdOfPublicKey, type SigningKey, verifySignature } from './signing-key.ts'
+import { rootFingerprintOf } from './scope.ts'
+import { type SigningKey, verifySignature } from './signing-key.ts'
 
 /** A credential of the roster, and the addresses at which its holder was last reachable. */
 export const rosterPeerSchema = signedCredentialSchema.extend({
@@ -39,8 +39,7 @@ const content = z.object({
 const signedContent = z.object({ content: bytesSchema, signature: bytesSchema })
 
 /**
- * Builds the signed and encrypted reply to a join request. Roster entries that are not currently valid are omitted, or the new machine
- * would reject the whole reply. Each entry has up to `LIMITS.addressesMax` addresses for it to dial.
+ * Builds the signed and encrypted reply to a join request. Each roster entry has up to `LIMITS.addressesMax` addresses to dial.
  */
 export function createEnrolAnswer(init: {
   readonly record: Pick<InviteRecord, 'derivedKey'>
@@ -51,20 +50,17 @@ export function createEnrolAnswer(init: {
   /** The credential of the requesting machine. */
   readonly credential: SignedCredential
   readonly roster: readonly (SignedCredential & { readonly addresses: readonly string[] })[]
-  readonly nowUnixMs: number
 }): EnrolAnswer {
   const { record, request, rootPublicKey, signer } = init
   const requestHash = hashEnrolRequest(request)
   const bytes = encode({
     requestHash,
     credential: { statement: init.credential.statement, signature: init.credential.signature },
-    roster: init.roster
-      .filter((entry) => isListed(rootPublicKey, entry, signer, init.nowUnixMs))
-      .map(({ statement, signature, addresses }) => ({
-        statement,
-        signature,
-        addresses: addresses.slice(0, LIMITS.addressesMax),
-      })),
+    roster: init.roster.map(({ statement, signature, addresses }) => ({
+      statement,
+      signature,
+      addresses: addresses.slice(0, LIMITS.addressesMax),
+    })),
   } satisfies z.input<typeof content>)
   const signature = signer.sign('enrol-answer', bytes)
   return {
@@ -108,7 +104,7 @@ export function verifyEnrolAnswer(
   if (opened === undefined) throw invalid('it was not encrypted for this request with the key of the invite')
   try {
     const outer = decode(signedContent, opened, 'enrolment answer')
-    if (!verifySignature(invite.hostKey ?? rootPublicKey, 'enrol-answer', outer.content, outer.signature)) {
+    if (!verifySignature(invite.hostKey, 'enrol-answer', outer.content, outer.signature)) {
       throw invalid('it was not signed with the key that the invite names')
     }
     const inner = decode(content, outer.content, 'enrolment answer')
@@ -127,29 +123,6 @@ export function verifyEnrolAnswer(
     if (!(cause instanceof CodedError)) throw cause
     if (cause.code === 'wire.malformed' || cause.code === 'credential.invalid')
       throw invalid(cause.message, cause)
-    throw cause
-  }
-}
-
-/** Versions up to 0.4 refuse a roster with a credential outside its dates. That of the signer is listed anyway, because the new machine dials it. */
-function isListed(
-  rootPublicKey: Uint8Array,
-  entry: SignedCredential,
-  signer: SigningKey,
-  nowUnixMs: number,
-): boolean {
-  try {
-    const { peerId, notBeforeUnixMs, notAfterUnixMs } = verifyCredentialSignature(
-      rootPublicKey,
-      scopeIdOfRootKey(rootPublicKey),
-      entry,
-    )
-    return (
-      (notBeforeUnixMs <= nowUnixMs && nowUnixMs < notAfterUnixMs) ||
-      peerId === peerIdOfPublicKey(signer.publicKey)
-    )
-  } catch (cause) {
-    if (cause instanceof CodedError) return false
     throw cause
   }
 }

@@ -11,6 +11,7 @@ import {
   CodedError,
   checkLimit,
   type ErrorDetails,
+  isErrorWithCode,
   LIMITS,
   SystemClock,
   tryOrUndefined,
@@ -54,11 +55,19 @@ export const listFacadeTargets = (url: string, proxy: ProxyRoute): readonly Faca
   listProxyRoutes(hostOf(new URL(url)), proxy).map((route) => ({ url, proxy: route }))
 
 /** Sends the enrolment request. @throws CodedError the server's refusal, `enrol.unreachable`, `operation.cancelled` */
-export const postEnrolRequest = (
+export async function postEnrolRequest(
   target: FacadeTarget,
   request: EnrolRequest,
   signal: AbortSignal,
-): Promise<EnrolAnswer> => postJoinRequest(target, ROUTES.enrol, request, signal, ENROL_BOUNDS)
+): Promise<EnrolAnswer> {
+  try {
+    return await postJoinRequest(target, ROUTES.enrol, request, signal, ENROL_BOUNDS)
+  } catch (cause) {
+    // A node of the first protocol takes any other number for a malformed field.
+    const isOlder = isErrorWithCode(cause, 'wire.malformed') && cause.message.includes(' version: ')
+    throw isOlder ? new CodedError('enrol.mesh_outdated', {}, { cause }) : cause
+  }
+}
 
 /** @throws CodedError the server's refusal, `enrol.certificate`, `enrol.unreachable` (with `reason`), `operation.cancelled`. */
 export async function postJoinRequest<Asked extends z.ZodType, Answer extends z.ZodType>(

@@ -3,20 +3,21 @@
  * sending it, and that it holds the key of its peer id. Both proofs cover the same fields, so none of those can be altered in transit.
  */
 import { createHash, createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
-import { assert, CodedError, encode, type NodeId, PROTOCOL_FEATURES, type ScopeId } from '../../base/index.ts'
+import { assert, CodedError, encode, type NodeId, PROTOCOL_NUMBER, type ScopeId } from '../../base/index.ts'
 import type { EnrolRequest } from '../../contract/index.ts'
 import type { Invite, InviteRecord } from './invite.ts'
 import { peerIdOfPublicKey, publicKeyOfPeerId, type SigningKey, verifySignature } from './signing-key.ts'
 
-type Unproved = Omit<EnrolRequest, 'proof' | 'keyProof' | 'features'>
+type Unproved = Omit<EnrolRequest, 'proof' | 'keyProof'>
 
 export function createEnrolRequest(
   invite: Invite,
   key: SigningKey,
   wish: { readonly nodeId: NodeId; readonly addresses: readonly string[] },
+  version = PROTOCOL_NUMBER,
 ): EnrolRequest {
   const fields: Unproved = {
-    version: 1,
+    version,
     inviteId: invite.inviteId,
     scopeId: invite.scopeId,
     peerId: peerIdOfPublicKey(key.publicKey),
@@ -29,7 +30,6 @@ export function createEnrolRequest(
     ...fields,
     proof: proofOf(invite.derivedKey, transcript),
     keyProof: key.sign('enrol-request', transcript),
-    features: Object.keys(PROTOCOL_FEATURES),
   }
 }
 

@@ -28,7 +28,7 @@ import {
   verifyCredentialSignature,
 } from './credential.ts'
 import { type RosterPeer, rosterPeerSchema } from './enrol-answer.ts'
-import { loadKey, nodeKeyPath, rootKeyPath } from './key-file.ts'
+import { loadKey, nodeKeyPath } from './key-file.ts'
 import { createPrivateFile, readPrivateFile } from './private-file.ts'
 import { scopeIdOfRootKey } from './scope.ts'
 import { PUBLIC_KEY_BYTES, peerIdOfPublicKey, type SigningKey } from './signing-key.ts'
@@ -39,8 +39,6 @@ export interface Identity {
   readonly nodeId: NodeId
   readonly peerId: PeerId
   readonly key: SigningKey
-  /** The mesh's private root key. Set only on machines that hold it to admit new machines. */
-  readonly rootKey: SigningKey | undefined
   readonly credential: Credential
   readonly signedCredential: SignedCredential
   /** The roster as it was at enrolment, including this node. */
@@ -81,12 +79,8 @@ export async function loadIdentity(dataDir: string, nowUnixMs: number): Promise<
   if (peerId !== credential.peerId) {
     throw corrupt(keyPath, `it is the key of ${peerId}, but the credential belongs to ${credential.peerId}`)
   }
-  const rootKey = await loadKey(rootKeyPath(dataDir))
-  if (rootKey !== undefined && scopeIdOfRootKey(rootKey.publicKey) !== scopeId) {
-    throw corrupt(rootKeyPath(dataDir), `it is not the root key of the mesh ${scopeId}`)
-  }
   const { nodeId } = credential
-  return { scopeId, rootPublicKey, nodeId, peerId, key, rootKey, credential, signedCredential, roster }
+  return { scopeId, rootPublicKey, nodeId, peerId, key, credential, signedCredential, roster }
 }
 
 /** @throws CodedError `store.exists` when the folder belongs to a scope; any error of `loadIdentity` except `store.absent`. */

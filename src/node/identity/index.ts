@@ -27,7 +27,7 @@ export {
   parseInvite,
 } from './invite.ts'
 export { joinScope } from './join-scope.ts'
-export { nodeKeyPath, rootKeyPath } from './key-file.ts'
+export { nodeKeyPath } from './key-file.ts'
 export {
   checkInviteMatchesMesh,
   describeMembership,
@@ -38,5 +38,4 @@ export {
 export { createPrivateFile, ensurePrivateFolder } from './private-file.ts'
 export { createNodeRecordSigner, createOrderSigner, type RecordSigner } from './record-signer.ts'
 export { LegacyResultSigner } from './result-key.ts'
-export { RootKeyRequest, sealRootKey } from './sealed-root-key.ts'
 export { SigningKey } from './signing-key.ts'

@@ -3,17 +3,17 @@ import { CodedError, type NodeId, nodeId } from '../../base/index.ts'
 import { parseValueOrThrow, Refused, wordKind } from '../../base/values/index.ts'
 import { issueCredential, verifyCredential } from './credential.ts'
 import { type Identity, refuseIfEnrolled, writeIdentityFile } from './identity-file.ts'
-import { loadOrCreateKey, nodeKeyPath, rootKeyPath } from './key-file.ts'
+import { loadOrCreateKey, nodeKeyPath } from './key-file.ts'
 import { ensurePrivateFolder } from './private-file.ts'
 import { scopeIdOfRootKey } from './scope.ts'
-import { peerIdOfPublicKey } from './signing-key.ts'
+import { peerIdOfPublicKey, SigningKey } from './signing-key.ts'
 
 /** Creates the node's stores before the identity file is written. May overwrite an interrupted attempt, since the folder belongs to no mesh yet. */
 export type CreateStores = (identity: Identity) => Promise<void>
 
 /**
  * Founds a scope with this machine as its first member. After a crash `init` can be run again in the same folder: it
- * uses the keys that are there, and only the last step, the identity file, makes the folder belong to the scope.
+ * uses the key that is there, and only the last step, the identity file, makes the folder belong to the scope.
  *
  * @throws CodedError `store.exists`, `store.not_private`, `store.corrupt`, `store.write_failed`, `input.invalid`
  */
@@ -30,7 +30,8 @@ export async function initScope(options: {
   await refuseIfEnrolled(dataDir, nowUnixMs)
 
   const key = await loadOrCreateKey(nodeKeyPath(dataDir))
-  const rootKey = await loadOrCreateKey(rootKeyPath(dataDir))
+  // The root key names the mesh and signs the founder's credential. It is not stored, because admins admit with their own keys.
+  const rootKey = SigningKey.generate()
   const rootPublicKey = rootKey.publicKey
   const scopeId = scopeIdOfRootKey(rootPublicKey)
   const peerId = peerIdOfPublicKey(key.publicKey)
@@ -43,7 +44,6 @@ export async function initScope(options: {
     nodeId: name,
     peerId,
     key,
-    rootKey,
     credential,
     signedCredential,
     roster,

@@ -4,9 +4,8 @@
  *     populi2.<base64url of: length (2 bytes), content (CBOR), checksum (4 bytes)>
  *
  * The content is [URLs, root fingerprint, invite id, secret, expiry, public key of the inviting machine, optional traits];
- * the scope id follows from the fingerprint. An invite of a mesh that still uses the root key begins with `populi1.` and has no such
- * key at its end. Length and checksum detect honest mistakes, and tell a paste that was cut off from a mistyped one. The protection against an
- * attacker is the secret (256 bits).
+ * the scope id follows from the fingerprint. Length and checksum detect honest mistakes, and tell a paste that was cut off from a
+ * mistyped one. The protection against an attacker is the secret (256 bits).
  *
  * The authority stores a key *derived* from the secret (HKDF-SHA256, RFC 5869), bound to invite and scope. See ADR
  * 0005.
@@ -44,9 +43,7 @@ export const machineTraitsSchema = z.object({
 export type MachineTraits = z.output<typeof machineTraitsSchema>
 
 const PREFIX = /^populi(\d{1,4})\./
-/** Format 1 is for a mesh with a root key, format 2 for a mesh in which each machine admits others with its own key. */
-const FORMATS = ['1', '2'] as const
-type Format = (typeof FORMATS)[number]
+const FORMAT = 2
 const ID_BYTES = 16
 const SECRET_BYTES = 32
 
@@ -56,8 +53,8 @@ export interface Invite {
   readonly scopeId: ScopeId
   /** SHA-256 of the root public key. */
   readonly rootFingerprint: Uint8Array
-  /** The public key of the admitting machine. Absent if the root key is used instead. */
-  readonly hostKey?: Uint8Array
+  /** The public key of the admitting machine. */
+  readonly hostKey: Uint8Array
   readonly traits?: MachineTraits
   readonly inviteId: InviteId
   /** The 32-byte key derived from the invite's secret. The authority stores the same key in its `InviteRecord`. */
@@ -72,7 +69,7 @@ export interface InviteRecord {
   readonly expiresUnixMs: number
   /** The peer that used the invite. */
   readonly usedBy?: string | undefined
-  /** The role and membership duration that the invite grants. Absent if the machine is admitted with the root key. */
+  /** The role and membership duration that the invite grants. An invite without them admits nobody: it only renames a roster entry. */
   readonly admits?: { readonly role: Role; readonly forMs?: number | undefined } | undefined
   /** The machine that created the invite. Set if and only if `admits` is. */
   readonly by?: string | undefined
@@ -87,15 +84,16 @@ interface CreatedInvite {
 }
 
 const digest = bytesSchema.refine((bytes) => bytes.length === 32)
-const content1 = [
+const contentSchema = z.tuple([
   z.array(z.string().max(LIMITS.inviteUrlCharsMax)).min(1).max(LIMITS.inviteUrlsMax),
   digest,
   bytesSchema.refine((bytes) => bytes.length === ID_BYTES),
   digest,
   z.number().int().nonnegative().max(8.64e15),
-] as const
-const contents = { 1: z.tuple(content1), 2: z.tuple([...content1, digest, machineTraitsSchema.optional()]) }
-type Content = z.output<(typeof contents)[Format]>
+  digest,
+  machineTraitsSchema.optional(),
+])
+type Content = z.output<typeof contentSchema>
 
 /**
  * @param init.urls façade URLs, the best first. Only scheme, host and port are used.
@@ -103,9 +101,9 @@ type Content = z.output<(typeof contents)[Format]>
  */
 export function createInvite(init: {
   readonly rootPublicKey: Uint8Array
-  /** The public key of the inviting machine. Omit it if the mesh admits machines with the root key. */
-  readonly hostKey?: Uint8Array | undefined
-  /** Settings to copy to the new machine. Ignored unless `hostKey` is set. */
+  /** The public key of the inviting machine. */
+  readonly hostKey: Uint8Array
+  /** Settings to copy to the new machine. */
   readonly traits?: MachineTraits | undefined
   readonly urls: readonly string[]
   readonly ttlMs: number
@@ -122,10 +120,9 @@ export function createInvite(init: {
   const secret = randomBytes(SECRET_BYTES)
   const expiresUnixMs = Math.round(init.nowUnixMs + init.ttlMs)
   const inviteId = inviteIdOf(id)
-  const content: Content = [urls, fingerprint, id, secret, expiresUnixMs]
   const traits = init.traits === undefined ? ([] as const) : ([init.traits] as const)
   return {
-    text: init.hostKey === undefined ? pack('1', content) : pack('2', [...content, init.hostKey, ...traits]),
+    text: pack([urls, fingerprint, id, secret, expiresUnixMs, init.hostKey, ...traits]),
     urls,
     record: {
       inviteId,
@@ -148,7 +145,7 @@ export function parseInvite(text: string): Invite {
     urls: urls.map(originOf),
     scopeId,
     rootFingerprint,
-    ...(hostKey && { hostKey }),
+    hostKey,
     ...(traits && { traits }),
     inviteId,
     derivedKey: deriveKey(secret, inviteId, scopeId),
@@ -156,15 +153,15 @@ export function parseInvite(text: string): Invite {
   }
 }
 
-function pack(format: Format, content: Content): string {
+function pack(content: Content): string {
   const bytes = encode(content)
   const length = Buffer.alloc(LENGTH_BYTES)
   length.writeUInt16BE(bytes.length)
   const body = Buffer.concat([length, bytes])
-  return `populi${format}.${toBase64url(Buffer.concat([body, checksum(format, body)]))}`
+  return `populi${FORMAT}.${toBase64url(Buffer.concat([body, checksum(body)]))}`
 }
 
-/** Decodes the first valid invite in `text`. If none is valid, throws the last candidate's error, since surrounding prose may mention `populi1.…`. */
+/** Decodes the first valid invite in `text`. If none is valid, throws the last candidate's error, since surrounding prose may mention `populi2.…`. */
 function firstContent(text: string): Content {
   if (text.trim() === '') throw malformed('it is empty')
   if (text.length > LIMITS.inviteTextCharsMax)
@@ -182,11 +179,10 @@ function firstContent(text: string): Content {
 
 /** @param text an invite without spaces in it. */
 function unpack(text: string): Content {
-  const version = PREFIX.exec(text)?.[1]
-  const format = FORMATS.find((known) => known === version)
-  if (format === undefined)
+  const format = Number(PREFIX.exec(text)?.[1])
+  if (format !== FORMAT)
     throw malformed(
-      `it has format ${version}, but this version of populi reads formats ${FORMATS.join(' and ')}`,
+      `it has format ${format}, but this version of populi reads format ${FORMAT}; install the same version on both machines`,
     )
   const tail = text.slice(text.indexOf('.') + 1)
   const stranger = tail.search(/[^A-Za-z0-9_-]/)
@@ -198,14 +194,14 @@ function unpack(text: string): Content {
   if (bodyBytes === undefined || bytes.length < bodyBytes + CHECKSUM_BYTES)
     throw malformed('its end is missing')
   const body = bytes.subarray(0, bodyBytes)
-  if (fromBase64url(tail) === undefined || !checksum(format, body).equals(bytes.subarray(bodyBytes)))
+  if (fromBase64url(tail) === undefined || !checksum(body).equals(bytes.subarray(bodyBytes)))
     throw malformed('a character in it was changed')
-  return parseContent(format, Uint8Array.from(body.subarray(LENGTH_BYTES)))
+  return parseContent(Uint8Array.from(body.subarray(LENGTH_BYTES)))
 }
 
-function parseContent(format: Format, bytes: Uint8Array): Content {
+function parseContent(bytes: Uint8Array): Content {
   try {
-    const parsed = decode(contents[format], bytes, 'invite')
+    const parsed = decode(contentSchema, bytes, 'invite')
     for (const url of parsed[0]) originOf(url)
     return parsed
   } catch (cause) {
@@ -228,8 +224,8 @@ function deriveKey(secret: Uint8Array, inviteId: InviteId, scopeId: ScopeId): Ui
 
 const inviteIdOf = (id: Uint8Array): InviteId => base32(id) as InviteId
 
-const checksum = (format: Format, body: Uint8Array): Buffer =>
-  createHash('sha256').update(`populi${format}`).update(body).digest().subarray(0, CHECKSUM_BYTES)
+const checksum = (body: Uint8Array): Buffer =>
+  createHash('sha256').update(`populi${FORMAT}`).update(body).digest().subarray(0, CHECKSUM_BYTES)
 
 const malformed = (reason: string): CodedError => new CodedError('enrol.invite_malformed', { reason })
 

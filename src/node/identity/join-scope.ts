@@ -14,7 +14,7 @@ import { type BackOffOptions, createSystemBackOff, retryAfterOf, withBackOff } f
 import { type Identity, refuseIfEnrolled, writeIdentityFile } from './identity-file.ts'
 import { type CreateStores, chooseNodeId } from './init-scope.ts'
 import { parseInvite } from './invite.ts'
-import { loadKey, loadOrCreateKey, nodeKeyPath, rootKeyPath } from './key-file.ts'
+import { loadOrCreateKey, nodeKeyPath } from './key-file.ts'
 import { ensurePrivateFolder } from './private-file.ts'
 
 /**
@@ -23,7 +23,7 @@ import { ensurePrivateFolder } from './private-file.ts'
  * The node's key is made once and used in every try. The mesh answers the same peer id in the same way again, so after
  * a lost answer, or a crash before the last step (the identity file), the same `join` can simply be repeated.
  *
- * @throws CodedError `enrol.*` from the mesh or the checks, `store.exists`, `store.unfinished_init`,
+ * @throws CodedError `enrol.*` from the mesh or the checks, `store.exists`,
  * `store.not_private`, `store.corrupt`, `store.write_failed`, `input.invalid`, `operation.cancelled`
  */
 export async function joinScope(options: {
@@ -48,7 +48,6 @@ export async function joinScope(options: {
   const wanted = chooseNodeId(options.nodeId)
   await ensurePrivateFolder(dataDir)
   await refuseIfEnrolled(dataDir, clock.wall())
-  await refuseIfInitUnfinished(dataDir)
 
   const key = await loadOrCreateKey(nodeKeyPath(dataDir))
   const enrolAs = (name: NodeId): Promise<VerifiedEnrolment> => {
@@ -70,18 +69,12 @@ export async function joinScope(options: {
   const enrolled = await (options.nodeId === undefined ? withFreeName(wanted, enrolAs) : enrolAs(wanted))
   const { peerId, nodeId } = enrolled.credential
   const { scopeId } = invite
-  const identity = { ...enrolled, scopeId, nodeId, peerId, key, rootKey: undefined }
+  const identity = { ...enrolled, scopeId, nodeId, peerId, key }
   // Check again: a concurrent `join` in this folder may have finished meanwhile, and `prepare` would overwrite its stores.
   await refuseIfEnrolled(dataDir, clock.wall())
   await options.createStores(identity)
   await writeIdentityFile(dataDir, identity, clock.wall())
   return identity
-}
-
-/** Throws if an interrupted `init` left a root key in the folder. Joining must neither delete that key nor keep another mesh's root key. */
-async function refuseIfInitUnfinished(dataDir: string): Promise<void> {
-  const rootKey = await loadKey(rootKeyPath(dataDir))
-  if (rootKey !== undefined) throw new CodedError('store.unfinished_init', { path: dataDir })
 }
 
 /** How many characters of a name to keep before adding a numeric suffix. A node id has at most 63. */

@@ -1,12 +1,10 @@
 import { join } from 'node:path'
 import { CodedError } from '../../base/index.ts'
-import { createPrivateFile, readPrivateFile, removePrivateFile } from './private-file.ts'
+import { createPrivateFile, readPrivateFile } from './private-file.ts'
 import { SEED_BYTES, SigningKey } from './signing-key.ts'
 
 /** The path of the node's private key file, which contains only a 32-byte seed. */
 export const nodeKeyPath = (dataDir: string): string => join(dataDir, 'identity.key')
-/** The path of the mesh's root key file. Only some machines have this file. */
-export const rootKeyPath = (dataDir: string): string => join(dataDir, 'scope-root.key')
 
 /**
  * The key in the file; `undefined` when there is none.
@@ -32,13 +30,4 @@ export async function loadOrCreateKey(path: string): Promise<SigningKey> {
   if (await createPrivateFile(path, created.exportSeed())) return created
   // Another process created the file first, so use that key.
   return loadOrCreateKey(path)
-}
-
-/**
- * Stores the root key that another voter sent, or deletes it. An existing file stays: it can only hold the same key.
- * @throws CodedError `store.write_failed`
- */
-export async function storeOrDeleteRootKey(dataDir: string, rootKey: SigningKey | undefined): Promise<void> {
-  if (rootKey === undefined) await removePrivateFile(rootKeyPath(dataDir))
-  else await createPrivateFile(rootKeyPath(dataDir), rootKey.exportSeed())
 }

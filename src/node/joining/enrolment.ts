@@ -1,17 +1,16 @@
 /**
- * The admin side of invites and enrolment. Each admin admits machines with its own key, or with the root key while the mesh has machines
- * of version 0.1 (ADR 0048). Proofs and signatures are handled here. An entry in the authority's log decides whether the invite is unused
- * and valid, and whether the name is free. See docs/decisions/0005-enrolment.md.
+ * The admin side of invites and enrolment. Each admin admits machines with its own key (ADR 0048). Proofs and signatures are handled here.
+ * An entry in the authority's log decides whether the invite is unused and valid, and whether the name is free. See
+ * docs/decisions/0005-enrolment.md.
  */
 
 import { decodeRosterEntry, type RosterEntry } from '../../authority/index.ts'
 import {
   type Clock,
   CodedError,
-  isErrorWithCode,
   type Logger,
   type PeerId,
-  type ProtocolFeature,
+  PROTOCOL_NUMBER,
   present,
   type UnixMs,
   unixMs,
@@ -29,7 +28,6 @@ import {
   issueCredential,
   type MachineTraits,
   type SignedCredential,
-  type SigningKey,
   verifyEnrolRequest,
 } from '../identity/index.ts'
 import type { AddressTable } from '../members/address-table.ts'
@@ -42,8 +40,7 @@ const COMMIT_DEADLINE_MS = 5000
 
 interface EnrolmentInit {
   readonly identity: Identity
-  /** The root key, if this node holds it. */
-  readonly heldRootKey: () => SigningKey | undefined
+  readonly version: string
   readonly authority: AuthorityClient
   readonly driver: AuthorityDriver
   readonly registry: MemberRegistry
@@ -70,21 +67,11 @@ export class EnrolmentService {
     this.init = init
   }
 
-  /**
-   * @throws CodedError `authority.no_leader`, `limit.exceeded`, `input.invalid`; while machines of
-   * version 0.1 belong to the mesh, also `authority.feature_off` for a role or a duration, and `enrol.no_root_key`.
-   */
+  /** @throws CodedError `authority.no_leader`, `limit.exceeded`, `input.invalid` */
   async invite(request: InviteRequest): Promise<InviteView> {
     const { ttlMs, role, forMs, like } = request
     if (like !== undefined) return this.inviteLike(like, request)
-    try {
-      return await this.create(ttlMs, { role: role ?? 'admin', ...(forMs && { forMs }) })
-    } catch (thrown) {
-      const isTooEarly = isErrorWithCode(thrown, 'authority.feature_off')
-      if (!isTooEarly || role !== undefined || forMs !== undefined) throw thrown
-    }
-    this.rootKey()
-    return this.create(ttlMs, undefined)
+    return this.create(ttlMs, { role: role ?? 'admin', ...(forMs && { forMs }) })
   }
 
   private async inviteLike(name: string, { ttlMs, role, forMs }: InviteRequest): Promise<InviteView> {
@@ -101,14 +88,14 @@ export class EnrolmentService {
 
   private async create(
     ttlMs: number,
-    admits: InviteRecord['admits'],
+    admits: NonNullable<InviteRecord['admits']>,
     traits?: MachineTraits,
   ): Promise<InviteView> {
     const { identity, clock, authority, authorityNow, expulsions, logger } = this.init
     const nowUnixMs = clock.wall()
     const { text, urls, record } = createInvite({
       rootPublicKey: identity.rootPublicKey,
-      hostKey: admits && identity.key.publicKey,
+      hostKey: identity.key.publicKey,
       traits,
       urls: this.init.urls(),
       ttlMs,
@@ -118,7 +105,7 @@ export class EnrolmentService {
     const expiresUnixMs = unixMs(record.expiresUnixMs)
     expulsions.inviting(inviteId)
     await authority.execute(
-      { type: 'invite.create', inviteId, derivedKey, expiresUnixMs, ...(admits && { admits }) },
+      { type: 'invite.create', inviteId, derivedKey, expiresUnixMs, admits },
       COMMIT_DEADLINE_MS,
     )
     // A concurrent expulsion has invalidated the invite.
@@ -136,14 +123,12 @@ export class EnrolmentService {
     const audit = { inviteId: request.inviteId, peer: request.peerId, name: request.nodeId, remoteAddress }
     try {
       const record = this.verifiedInvite(request)
-      // A format 1 invite (no `admits`) makes the joining machine expect a response signed with the root key.
-      const signer = record.admits === undefined ? this.rootKey() : identity.key
       const nowUnixMs = this.init.clock.wall()
       const credential = await this.admit(request, record, nowUnixMs)
       logger.info(audit, 'a machine was admitted to the mesh')
       const { rootPublicKey } = identity
       const roster = this.roster()
-      return createEnrolAnswer({ record, request, rootPublicKey, signer, credential, roster, nowUnixMs })
+      return createEnrolAnswer({ record, request, rootPublicKey, signer: identity.key, credential, roster })
     } catch (thrown) {
       if (thrown instanceof CodedError) logger.warn({ ...audit, code: thrown.code }, 'enrolment refused')
       throw thrown
@@ -155,41 +140,31 @@ export class EnrolmentService {
     if (isOut(request.peerId)) throw new CodedError('enrol.expelled')
     const found = driver.machine.invite(request.inviteId) ?? this.made.get(request.inviteId)
     // Accept only invites that this node created. Otherwise a machine without the right to invite could get an admin to honour its invite.
-    const isAnswered = found?.admits === undefined || found.by === identity.peerId
-    const record = isAnswered ? found : undefined
+    const record = found?.admits !== undefined && found.by === identity.peerId ? found : undefined
     verifyEnrolRequest(record, request, { scopeId: identity.scopeId, nowUnixMs: authorityNow() })
     if (expulsions.hasEnded(request.inviteId)) throw new CodedError('enrol.invite_used')
+    // Checked after the proof, so that a stranger does not learn the version.
+    if (request.version < PROTOCOL_NUMBER)
+      throw new CodedError('enrol.outdated', { version: this.init.version })
+    if (request.version > PROTOCOL_NUMBER) throw new CodedError('enrol.mesh_outdated')
     return present(record, 'a verified invite')
   }
 
   /** @returns the credential. A repeated request gets the credential that was issued first. */
   private async admit(
-    { peerId, nodeId, inviteId, addresses, features = [] }: EnrolRequest,
+    { peerId, nodeId, inviteId, addresses }: EnrolRequest,
     { admits }: InviteRecord,
     nowUnixMs: UnixMs,
   ): Promise<SignedCredential> {
-    const { identity, driver, authority, registry } = this.init
-    const inUse = driver.machine.features()
-    const unknown = inUse.filter((feature) => !features.includes(feature))
-    if (unknown.length > 0) throw new CodedError('enrol.outdated', { features: unknown.join(', ') })
-    const ownKeys: ProtocolFeature = 'own_keys'
-    const hasOwnKeys = admits !== undefined || inUse.includes(ownKeys)
-    const by = hasOwnKeys ? identity : this.rootKey()
-    await releaseNodeId(nodeId, peerId, by, this.init)
-    const role = admits?.role ?? (hasOwnKeys ? 'admin' : 'mesh')
-    const forMs = admits?.forMs
-    const signed = issueCredential(by, { peerId, nodeId, roles: [role], nowUnixMs, forMs })
+    const { identity, authority, registry } = this.init
+    await releaseNodeId(nodeId, peerId, this.init)
+    const { role, forMs } = present(admits, 'the role of a verified invite')
+    const signed = issueCredential(identity, { peerId, nodeId, roles: [role], nowUnixMs, forMs })
     const entry: RosterEntry = { peer: peerId, nodeId, ...signed, addresses: [...addresses] }
     const { answer } = await authority.execute({ type: 'roster.admit', inviteId, entry }, COMMIT_DEADLINE_MS)
     const admitted = decodeRosterEntry(present(answer.data, 'the admitted roster entry'))
     registry.add([admitted])
     return admitted
-  }
-
-  private rootKey(): SigningKey {
-    const rootKey = this.init.heldRootKey()
-    if (rootKey === undefined) throw new CodedError('enrol.no_root_key')
-    return rootKey
   }
 
   /** The roster to send to a new machine, with each node's last known addresses so that the new machine can dial them. */

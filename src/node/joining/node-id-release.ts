@@ -1,11 +1,10 @@
 /**
  * Frees the node id of a retired or expelled machine for a new one (ADR 0029): the old machine gets a new credential and roster entry, under
- * another node id, with commands that every version applies alike.
+ * another node id.
  */
 import type { RosterEntry } from '../../authority/index.ts'
 import {
   type Clock,
-  CodedError,
   LIMITS,
   type Logger,
   type NodeId,
@@ -14,7 +13,6 @@ import {
   type UnixMs,
   unixMs,
 } from '../../base/index.ts'
-import { type MemberView, supportsProtocolFeature } from '../../membership/index.ts'
 import type { AuthorityClient } from '../authority/authority-client.ts'
 import { readMeshCredential } from '../data-dir/folder.ts'
 import { createInvite, credentialExpiryOf, type Identity, issueCredential } from '../identity/index.ts'
@@ -29,7 +27,6 @@ interface NodeIdReleaseInit {
   readonly identity: Identity
   readonly authority: Pick<AuthorityClient, 'execute'>
   readonly registry: MemberRegistry
-  readonly members: () => readonly MemberView[]
   readonly isRetired: (peer: PeerId) => boolean
   readonly clock: Clock
   /** The authority's clock, which decides when invites expire. */
@@ -39,18 +36,16 @@ interface NodeIdReleaseInit {
 
 /**
  * Frees the node id `wanted` by renaming the retired or expelled peer that holds it. Does nothing if there is no such peer.
- * @throws CodedError `enrol.node_id_not_free_yet`; as `AuthorityClient.execute`
+ * @throws CodedError as `AuthorityClient.execute`
  */
 export async function releaseNodeId(
   wanted: NodeId,
   newcomer: PeerId,
-  by: Parameters<typeof issueCredential>[0],
   init: NodeIdReleaseInit,
 ): Promise<void> {
   const { identity, registry, clock, isRetired, logger } = init
   const holder = registry.everyone().find((entry) => entry.nodeId === wanted)
   if (holder === undefined || holder.peer === newcomer || !isRetired(holder.peer)) return
-  refuseIfOutdated(wanted, init)
   const credential = readMeshCredential(identity, holder)
   const { peerId, roles, notBeforeUnixMs } = credential
   const other = unusedNodeId(wanted, registry)
@@ -58,27 +53,12 @@ export async function releaseNodeId(
   const nowUnixMs = Math.max(clock.wall(), notBeforeUnixMs + LIMITS.credentialClockSkewMs + 1)
   const end = credentialExpiryOf(credential)
   const forMs = end && end - nowUnixMs
-  const signed = issueCredential(by, { peerId, nodeId: other, roles, nowUnixMs, forMs })
+  const signed = issueCredential(identity, { peerId, nodeId: other, roles, nowUnixMs, forMs })
   await admitAgain({ ...holder, ...signed, nodeId: other }, init)
   logger.info(
     { peer: peerId, from: wanted, to: other },
     'the node id of a retired machine was given to another machine',
   )
-}
-
-/** Throws if any node is too old to support reused node ids. Such a node would reject the new machine. */
-function refuseIfOutdated(wanted: NodeId, { members, isRetired }: NodeIdReleaseInit): void {
-  const outdated = members().filter(
-    ({ self, peer, status, record }) =>
-      !self &&
-      status !== 'left' &&
-      record !== undefined &&
-      !isRetired(peer) &&
-      !supportsProtocolFeature(record, 'reused_node_ids'),
-  )
-  if (outdated.length === 0) return
-  const names = outdated.map((member) => member.nodeId).join(', ')
-  throw new CodedError('enrol.node_id_not_free_yet', { node: wanted, outdated: names })
 }
 
 /** Finds a free name for the retired machine: `attic-old`, then `attic-old-2`, and so on. */
@@ -97,6 +77,7 @@ async function admitAgain(
   // `roster.admit` requires an invite, so create one for internal use only.
   const { record } = createInvite({
     rootPublicKey: identity.rootPublicKey,
+    hostKey: identity.key.publicKey,
     urls: ['http://127.0.0.1'],
     ttlMs: INVITE_TTL_MS,
     nowUnixMs: authorityNow(),

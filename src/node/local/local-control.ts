@@ -392,10 +392,8 @@ export class CoreControlHandlers implements CoreHandlers {
       node.authority.machine.peerOf(request.node) ??
       (isStoppingField(request.field) ? node.orders.findGoneClient(request.node) : undefined)
     if (subject === undefined) throw createNoSuchNodeError(request.node, registry.names())
-    if (request.field === 'freeze') {
-      if (!registry.isKnown(subject)) throw new CodedError('fleet.no_machine', { node: request.node })
-      if (request.on || !node.orders.adminState(subject).hasFreezeOrder) node.features.refuseIfLacked('fleet')
-    }
+    if (request.field === 'freeze' && !registry.isKnown(subject))
+      throw new CodedError('fleet.no_machine', { node: request.node })
     const { order, having } = await node.orders.giveToAll(
       buildOrderFromRequest(subject, request, clock.wall()),
       VIEW_DEADLINE_MS,
@@ -469,9 +467,10 @@ export class CoreControlHandlers implements CoreHandlers {
 
   private describeMissingPath({ state, attempt, history, endedUnixMs }: TaskRecord): string | undefined {
     const { detail } = history.at(-1) ?? {}
+    const { node } = this.init
     if (namesMissingPath(detail)) return detail
     return state !== 'queued' && endedUnixMs === undefined && attempt
-      ? this.init.node.describeMissingPath(attempt.peer)
+      ? (node.otherProtocols.describe(attempt.peer) ?? node.describeMissingPath(attempt.peer))
       : undefined
   }
 

@@ -25,6 +25,7 @@ export function listProblems(
     code.startsWith('authority.') ? 0 : kind === 'warning' ? 1 : 2
   return [
     ...listMeshProblems(mesh),
+    ...listOtherProtocols(sources),
     ...listMissingPaths(sources),
     ...listPathsOfTasks(sources),
     ...listExpiredMembership(sources),
@@ -33,6 +34,13 @@ export function listProblems(
     ...networks.problems(),
     ...node.hooks.all('problems').flatMap((list) => list(withCautions)),
   ].sort((one, other) => rank(one) - rank(other))
+}
+
+function listOtherProtocols({ node }: ProblemSources): readonly Problem[] {
+  return node.membership.members().flatMap(({ peer, nodeId: other }) => {
+    const found = node.otherProtocols.find(peer)
+    return found && !node.orders.adminState(peer).isRetired ? buildProblem(found, { other }) : []
+  })
 }
 
 function listMissingPaths({ node }: ProblemSources): readonly Problem[] {
@@ -81,7 +89,6 @@ function listNodeWarnings({ node, listening }: ProblemSources): readonly Problem
   return [
     ...unheard.map((one) => ({ ...buildProblem(one), text: `${one.message}; ${one.hint}` })),
     ...disks.map((one) => ({ ...buildProblem(one), text: `${one.message}. ${one.hint}` })),
-    ...node.features.warnings().map((one) => buildProblem(one)),
   ].map((problem) => ({ ...problem, kind: 'warning' }))
 }
 

@@ -1,5 +1,5 @@
 import { buildLegacyPeerId, type LegacyNode } from '../../authority/index.ts'
-import { type NodeId, type PeerId, type Role, unixMs } from '../../base/index.ts'
+import { type NodeId, type PeerId, PROTOCOL_NUMBER, type Role, unixMs } from '../../base/index.ts'
 import type { MemberView, NodeRecord } from '../../membership/index.ts'
 import type { RaftStatus } from '../../raft/index.ts'
 import { type OfferRecord, type TaskRecord, traitsOfTask } from '../../task/index.ts'
@@ -119,9 +119,8 @@ export function buildNodeView(
     addresses: record?.addresses ?? [],
     labels: record?.capabilities.labels ?? [],
     ...(record?.path_names && { paths: record.path_names }),
-    version: record?.version,
     disk: node.disks.stateOf(peer),
-    update: node.features.updateOf(peer),
+    ...describeVersion(member, node),
     link: self ? undefined : linkView(member, node),
     orders: buildNodeOrdersView(node.orders.adminState(peer), record),
     gpusWithheld: (record?.gpus_withheld ?? []).map(({ uuid, reason, name, since_unix_ms: since }) => ({
@@ -133,6 +132,18 @@ export function buildNodeView(
     ...(clockAheadMs === 0 ? {} : { clockAheadMs }),
     ...(typeof record?.unreliable_clock === 'string' && { unreliableClock: record.unreliable_clock }),
   }
+}
+
+/** The greeting of a node with another protocol is newer than its record. */
+function describeVersion(
+  { peer, record }: MemberView,
+  { otherProtocols }: MeshNode,
+): Pick<NodeView, 'version' | 'update'> {
+  const greeting = otherProtocols.greetingOf(peer)
+  if (greeting === undefined) return { version: record?.version }
+  const { protocol, version } = greeting
+  const advice = otherProtocols.describe(peer)
+  return { version, update: { isNeeded: protocol < PROTOCOL_NUMBER, features: [], protocol, advice } }
 }
 
 /** Views of the legacy nodes (joined over HTTP) that are not also machines of the mesh. */

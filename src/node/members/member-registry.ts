@@ -7,8 +7,8 @@
  * node may lag or follow no log. But it is not forwarded, and it is dropped when the reporting peer is expelled. Entries of expelled
  * machines are kept, so that their names and orders can still be resolved.
  *
- * A node id belongs to the first key that had it. The authority admits no duplicate, so a second entry with the same id means that the
- * root key was used without the authority, or that the authority's state was lost. Such a peer is refused and reported. A retired machine
+ * A node id belongs to the first key that had it. The authority admits no duplicate, so a second entry with the same id means that an
+ * admin's key was used without the authority, or that the authority's state was lost. Such a peer is refused and reported. A retired machine
  * releases its node id through a later credential with a different id (ADR 0029).
  */
 
@@ -66,7 +66,6 @@ export class MemberRegistry {
   private expulsions: readonly Expulsion[] = []
   /** Machines whose time-limited membership has expired. */
   private ended: ReadonlySet<PeerId> = new Set()
-  private hasRootKey = true
   private readonly writes = new SerialQueue()
 
   constructor(init: MemberRegistryInit) {
@@ -209,22 +208,13 @@ export class MemberRegistry {
     })
   }
 
-  /** Retires the root key. Credentials signed with it are then accepted only from the replicated state, so that a stolen root key admits nobody. */
-  endRootKey(): void {
-    if (!this.hasRootKey) return
-    this.change(() => {
-      this.hasRootKey = false
-    })
-  }
-
   /** The leader calls this before it proposes a roster entry, because the replicated state defines membership. @throws CodedError `credential.invalid` */
   checkAdmission(entry: RosterEntry): void {
     const known = this.entries.get(entry.peer)
     if (known !== undefined && isSame(known, entry)) return
     const { issuer } = this.init.verify(entry)
-    const isValid = issuer === undefined ? this.hasRootKey : this.isAdmitted(issuer) && this.isAdmin(issuer)
-    if (isValid) return
-    const reason = `${issuer === undefined ? 'the former root key' : 'a machine that is no admin'} has signed it`
+    if (issuer !== undefined && this.isAdmitted(issuer) && this.isAdmin(issuer)) return
+    const reason = `${issuer === undefined ? 'the root key' : 'a machine that is no admin'} has signed it`
     throw new CodedError('credential.invalid', { peer: entry.nodeId, reason })
   }
 
@@ -234,7 +224,7 @@ export class MemberRegistry {
 
   /** Whether to accept an entry that only a peer has reported. An unknown issuer is accepted, since a new machine may not know all admins yet. */
   private acceptsUnconfirmed({ issuer }: CredentialFacts): boolean {
-    return issuer === undefined ? this.hasRootKey : (this.roleOf(issuer) ?? 'admin') === 'admin'
+    return issuer === undefined || (this.roleOf(issuer) ?? 'admin') === 'admin'
   }
 
   /** Applies a membership change, drops entries that are no longer trusted and notifies the listeners. @param work makes the change. */

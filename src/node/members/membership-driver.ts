@@ -5,7 +5,7 @@
  * this process was paused. Effects are carried out in decision order, even when an effect closes a connection and so triggers another
  * decision.
  *
- * The codec validates every message before the core sees it. A malformed message, or one of a kind that only a newer version knows, is
+ * The codec validates every message before the core sees it. A malformed message is
  * dropped and counted by error code.
  */
 import {

@@ -1,7 +1,7 @@
 /** Tells a missing network path from a machine that is off, for every message that names one. */
 
 import { CodedError, type PeerId } from '../../base/index.ts'
-import { type MemberView, supportsProtocolFeature } from '../../membership/index.ts'
+import type { MemberView } from '../../membership/index.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { Transport } from '../transport/ports.ts'
 import type { PeerLinkMonitor } from './link-watch.ts'
@@ -37,12 +37,10 @@ export function findMissingPath(init: PathInit, node: PathParts, peer: PeerId): 
 function explainMissingRelay(
   { config, transport: { self }, registry }: PathInit,
   node: PathParts,
-  { peer, nodeId, record }: MemberView,
+  { peer }: MemberView,
 ): string {
   if (config.relay === 'off') return `\`peer.relay\` is off on ${registry.nameOf(self)}`
   if (node.isGuest(self) || node.isGuest(peer)) return 'a guest gets no relay'
-  if (record !== undefined && !supportsProtocolFeature(record, 'relays'))
-    return `${nodeId} needs an update to use a relay`
   return !registry.isAdmin(self) && !registry.isAdmin(peer)
     ? 'two workers get a relay only with `peer.relay = members` on both and on the relay'
     : 'no relay connects the two'

@@ -32,19 +32,15 @@ const digest = bytesSchema.refine((bytes) => bytes.length === ORDER_ID_BYTES)
 const row = z
   .tuple([
     z.string().transform((text): PeerId => parsePeerId(text)),
-    z.string().max(LIMITS.idBytesMax),
+    z.string().refine(isOrderField),
     z.number().int().nonnegative(),
     z.number().int().nonnegative(),
     digest,
   ])
-  // Rows about a field that only a newer version knows are skipped.
-  .transform(([subject, field, wallMs, counter, id]): readonly AdminOrderSummary[] =>
-    isOrderField(field) ? [{ subject, field, wallMs, counter, id }] : [],
+  .transform(
+    ([subject, field, wallMs, counter, id]): AdminOrderSummary => ({ subject, field, wallMs, counter, id }),
   )
-const rows = z
-  .array(row)
-  .max(LIMITS.ordersMax)
-  .transform((list) => list.flat())
+const rows = z.array(row).max(LIMITS.ordersMax)
 const orders = z.array(signedOrderSchema).max(LIMITS.ordersPerMessageMax)
 
 const COMPARE = peerRequest('orders.compare', {

@@ -1,7 +1,6 @@
 /** Decides who may use a relay, and who may be one (ADR 0149). Both ends and the relay apply these rules, each with its own setting. */
 
 import type { PeerId } from '../../base/index.ts'
-import { supportsProtocolFeature } from '../../membership/index.ts'
 import type { RelayRules } from '../../net/index.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { MemberRegistry } from './member-registry.ts'
@@ -32,8 +31,8 @@ export class MeshRelayRules implements RelayRules {
   /** Nobody can relay to a machine that is off, so only one that others hear is tried. */
   listRelays(peer: PeerId): readonly PeerId[] {
     const { membership } = this.node
-    const { status, record } = membership.member(peer) ?? {}
-    const isHeard = (status === 'alive' || status === 'suspect') && supportsProtocolFeature(record, 'relays')
+    const status = membership.member(peer)?.status
+    const isHeard = status === 'alive' || status === 'suspect'
     if (!isHeard || !this.mayOpen(this.init.transport.self)) return []
     return membership
       .members()
@@ -67,12 +66,6 @@ export class MeshRelayRules implements RelayRules {
     const { record } = this.node.membership.member(peer) ?? {}
     const { isQuarantined, isRetired } = this.node.orders.adminState(peer)
     const staysOn = record?.laptop !== true && record?.on_battery !== true
-    return (
-      this.init.registry.isAdmin(peer) &&
-      supportsProtocolFeature(record, 'relays') &&
-      staysOn &&
-      !isQuarantined &&
-      !isRetired
-    )
+    return this.init.registry.isAdmin(peer) && record !== undefined && staysOn && !isQuarantined && !isRetired
   }
 }

@@ -20,7 +20,7 @@ const ENTRIES_MAX = 200
 const idsSchema = z.array(z.string().max(LIMITS.idBytesMax)).max(LIMITS.rosterMax)
 const requestSchema = z.object({
   known: idsSchema,
-  /** The node id of each peer in `known`, for detecting renames. Version 0.1 omits this field and does not accept renames. */
+  /** The node id of each peer in `known`, for detecting renames. A restore needs none. */
   nodeIds: idsSchema.optional(),
   /** Also return unconfirmed entries (see `toldBy`). Used by a restore, which looks for those machines without admitting them. */
   withTold: z.boolean().optional(),

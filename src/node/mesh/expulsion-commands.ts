@@ -2,12 +2,7 @@
 
 import { expirySpanMs } from '../../authority/index.ts'
 import { CodedError, invalidInput, LIMITS, type NodeId, type PeerId, type UnixMs } from '../../base/index.ts'
-import {
-  type Expulsion,
-  type MemberView,
-  resolveExpelledPeers,
-  supportsProtocolFeature,
-} from '../../membership/index.ts'
+import { type Expulsion, type MemberView, resolveExpelledPeers } from '../../membership/index.ts'
 import type { TakeoverPlan } from '../authority/takeovers.ts'
 import type { ExpulsionPlanView, ExpulsionRequest, ExpulsionView } from '../control/views/expulsion-view.ts'
 import { readMeshCredential } from '../data-dir/folder.ts'
@@ -57,7 +52,7 @@ export class ExpulsionCommands {
     const others = this.others(subjects)
     const effects = this.effectsOf(subjects)
     const about = { on: true, reason: undefined }
-    // Older versions ignore expulsions but obey `retire`. It is issued first, because a machine that has left cannot issue orders.
+    // `retire` takes the vote and frees the node id. It is issued first, because a machine that has left cannot issue orders.
     if (isLeaving) await node.orders.give({ ...about, subject: identity.peerId, field: 'retire' })
     const told = await Promise.all(
       subjects.map(async (subject) => {
@@ -68,6 +63,7 @@ export class ExpulsionCommands {
     )
     const takeover = isLeaving ? undefined : await this.takeOver()
     const hasConfirmed = ({ peer }: MemberView): boolean => told.every((having) => having.includes(peer))
+    const isOutdated = ({ peer }: MemberView): boolean => node.otherProtocols.greetingOf(peer) !== undefined
     const current = others.filter((member) => !isOutdated(member))
     return {
       expelled: this.names(subjects),
@@ -75,7 +71,7 @@ export class ExpulsionCommands {
       silent: namesOf(current.filter((member) => !hasConfirmed(member))),
       outdated: namesOf(others.filter(isOutdated)),
       ...effects,
-      ...this.reach(subjects, current, hasConfirmed),
+      ...this.reach(subjects, others, hasConfirmed),
       ...(takeover?.by === undefined ? this.votesWithout(subjects) : { votes: 'enough', missingVoters: [] }),
       takeover: takeover && this.takeoverView(takeover, subjects),
     }
@@ -248,13 +244,10 @@ export class ExpulsionCommands {
 
   private async handVoteOver(self: PeerId): Promise<void> {
     const { node, scheduler, clock } = this.init
-    const before = this.voters()
     // Retire this node before leaving. The leader replaces a retired voter at once, and its vote still counts toward the quorum for that change.
     await node.orders.give({ subject: self, field: 'retire', on: true, reason: undefined })
-    const canAdmit = (peer: PeerId): boolean => before.includes(peer) || node.rootKeys.canAdmit(peer)
-    const isReplaced = (): boolean => !this.voters().includes(self) && this.voters().some(canAdmit)
     const until = clock.now() + REPLACE_MS
-    while (!isReplaced() && clock.now() < until) await sleep(scheduler, POLL_MS)
+    while (this.voters().includes(self) && clock.now() < until) await sleep(scheduler, POLL_MS)
   }
 
   private voters(): readonly PeerId[] {
@@ -274,8 +267,5 @@ export class ExpulsionCommands {
     }
   }
 }
-
-const isOutdated = ({ record }: MemberView): boolean =>
-  record !== undefined && !supportsProtocolFeature(record, 'expulsions')
 
 const namesOf = (members: readonly MemberView[]): readonly NodeId[] => members.map(({ nodeId }) => nodeId)

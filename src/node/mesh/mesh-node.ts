@@ -57,9 +57,8 @@ import type { NodeConfig } from '../config/index.ts'
 import { EventRecorder } from '../events/event-sources.ts'
 import type { EventSink } from '../events/node-events.ts'
 import { SuspendDetector } from '../events/suspend-detector.ts'
-import type { Identity, RecordSigner, SigningKey } from '../identity/index.ts'
+import type { Identity, RecordSigner } from '../identity/index.ts'
 import type { ExpulsionEnforcer } from '../joining/expulsion-duties.ts'
-import { RootKeySharing } from '../joining/root-key-sharing.ts'
 import { AddressTable } from '../members/address-table.ts'
 import { createOrdersDriver } from '../members/create-orders.ts'
 import { LegacyOrderSubjects } from '../members/legacy-subjects.ts'
@@ -70,6 +69,7 @@ import { findMissingPath } from '../members/missing-path.ts'
 import type { AdminOrderSigner } from '../members/order-judge.ts'
 import { buildAdminStateFields } from '../members/order-views.ts'
 import type { OrdersDriver } from '../members/orders-driver.ts'
+import { OtherProtocolTable } from '../members/other-protocols.ts'
 import { BootClockMonitor } from '../members/own-clock.ts'
 import { MeshRelayRules } from '../members/relay-rules.ts'
 import { RosterExchange } from '../members/roster-exchange.ts'
@@ -157,8 +157,6 @@ export interface MeshNodeInit
   readonly ownRecord: (runningTasks: number) => NodeRecord
   /** Overrides how admin orders are signed and verified. For simulations, which have no real keys. */
   readonly orderKeys?: AdminOrderSigner
-  /** Persists the root key, or deletes it when passed `undefined`. */
-  readonly keepRootKey: (rootKey: SigningKey | undefined) => Promise<void>
   /** Called when the node cannot go on: a store failed, or an invariant is broken. */
   readonly fatal: (error: CodedError) => void
 }
@@ -188,6 +186,7 @@ export class MeshNode {
   readonly addresses: AddressTable
   readonly membership: MembershipDriver
   readonly links: PeerLinkMonitor
+  readonly otherProtocols: OtherProtocolTable
   readonly relays: MeshRelayRules
   readonly ranks: WorkerRankRegistry
   readonly worker: Worker
@@ -196,7 +195,6 @@ export class MeshNode {
   readonly queue: QueueDriver
   readonly binder: TaskBinder
   readonly rollCall: RecoveredTaskRollCall
-  readonly rootKeys: RootKeySharing
   readonly orders: OrdersDriver
   readonly absences: SuspendDetector
   readonly wallClocks: ClockSkewTracker
@@ -294,6 +292,7 @@ export class MeshNode {
       logger: logger.child({ room: 'membership' }),
     })
     this.membership = this.createMembership()
+    this.otherProtocols = this.createOtherProtocols()
     this.relays = new MeshRelayRules(init, this)
     transport.setRelayRules?.(this.relays)
     this.requiredConnections = new RequiredConnections({
@@ -306,7 +305,6 @@ export class MeshNode {
       ],
     })
     this.expulsions = startExpulsionHandling(init, this)
-    this.rootKeys = new RootKeySharing({ ...init, logger: logger.child({ room: 'identity' }) }, this)
   }
 
   /** @param leftovers executions that ran when the node stopped, as the guardian found them. */
@@ -325,7 +323,6 @@ export class MeshNode {
     this.orders.start()
     this.wallClocks.start()
     this.absences.start()
-    this.rootKeys.start()
   }
 
   /** Stops tasks first, while leases can still be released and results sent. */
@@ -351,7 +348,6 @@ export class MeshNode {
     this.orders.stop()
     this.wallClocks.stop()
     this.absences.stop()
-    this.rootKeys.stop()
     this.cancelAutopilot?.()
     this.client.stop()
     this.rpc.stop()
@@ -382,16 +378,15 @@ export class MeshNode {
   }
 
   findMissingPath(peer: PeerId): CodedError | undefined {
-    return findMissingPath(this.init, this, peer)
+    return this.otherProtocols.greetingOf(peer) ? undefined : findMissingPath(this.init, this, peer)
   }
 
-  /** A missing path keeps the code `net.peer_unreachable`, on which scripts and older nodes match. */
+  /** The error names the cause if that is known, but keeps the code `net.peer_unreachable`, on which scripts match. */
   private buildUnreachableError(peer: PeerId): CodedError {
-    const [code, missing] = ['net.peer_unreachable', this.findMissingPath(peer)] as const
+    const code = 'net.peer_unreachable'
+    const cause = this.otherProtocols.find(peer) ?? this.findMissingPath(peer)
     const details = { peer: this.rpc.nameOf(peer) }
-    return missing
-      ? CodedError.fromShape({ ...missing.toShape(), code }, details)
-      : new CodedError(code, details)
+    return cause ? CodedError.fromShape({ ...cause.toShape(), code }, details) : new CodedError(code, details)
   }
 
   /** Called when the Raft role, leader or log progress may have changed. */
@@ -577,6 +572,17 @@ export class MeshNode {
     })
   }
 
+  private createOtherProtocols(): OtherProtocolTable {
+    const { stores, logger, ownRecord } = this.init
+    return new OtherProtocolTable({
+      ...this.init,
+      meta: stores.meta,
+      logger: logger.child({ room: 'membership' }),
+      ownVersion: () => ownRecord(0).version,
+      onChanged: () => this.queue.changed(),
+    })
+  }
+
   private createMembership(): MembershipDriver {
     const { transport, random, logger, config, registry } = this.init
     return new MembershipDriver({
@@ -587,6 +593,8 @@ export class MeshNode {
       links: this.links,
       onChanged: (change) => {
         this.events.memberChanged(change)
+        // In a large mesh, the upgraded machine may connect only to others.
+        if (change.to === 'alive') this.otherProtocols.forget(change.peer)
         this.queue.changed()
       },
       ...resolveMembershipPreset(config.preset),
@@ -666,7 +674,6 @@ function createAutopilot(
     duties: () => {
       node.expulsions.tick()
       for (const tick of node.hooks.all('onLeaderTick')) tick()
-      node.authority.enableIfKnown('own_keys')
     },
     rpc: node.rpc,
     transport,

@@ -89,14 +89,13 @@ export class ClockSkewTracker {
     try {
       const { life, clockMs, wallMs } = await rpc.request(peer, READ_CLOCK, undefined, TIMEOUT_MS)
       const answeredAt = clock.now()
-      if (wallMs !== undefined)
-        this.offsets.set(peer, {
-          offsetMs: wallMs - (sentAt + answeredAt) / 2,
-          roundTripMs: answeredAt - sentAt,
-        })
+      this.offsets.set(peer, {
+        offsetMs: wallMs - (sentAt + answeredAt) / 2,
+        roundTripMs: answeredAt - sentAt,
+      })
       onSample(peer, { life, clockMs, wallMs, sentAt, answeredAt, ownWallMs: clock.wall() })
     } catch (thrown) {
-      // The peer has disconnected or runs an older version. The next poll tries again.
+      // The peer has disconnected. The next poll tries again.
       if (!(thrown instanceof CodedError)) throw thrown
     }
   }

@@ -15,8 +15,8 @@ export const READ_CLOCK = peerRequest('worker.clock', {
   roles: ALL,
   isIdempotent: true,
   input: EMPTY_BODY,
-  // `wallMs` is used by `wall-clocks.ts`. It is optional because version 0.1 does not send it.
-  output: clockReadingSchema.extend({ wallMs: z.number().int().optional() }),
+  // `wallMs` is used by `wall-clocks.ts`.
+  output: clockReadingSchema.extend({ wallMs: z.number().int() }),
 })
 /** The timeout for reading a worker's clock, after which the task goes to the next node. Allows for a busy machine or a reconnecting router. */
 const TIMEOUT_MS = 10_000

@@ -33,7 +33,6 @@ export interface SwitchOrderSyncInit {
   readonly transport: Pick<Transport, 'self' | 'onPeer' | 'connectedPeers'>
   readonly registry: Pick<MemberRegistry, 'list' | 'isAdmin'>
   readonly clock: Clock
-  readonly isTooOld: (peer: PeerId) => boolean
   readonly known: () => SwitchOrder | undefined
   /** Applies the order. `known()` must return it as soon as this call is made. @throws CodedError when the order cannot be saved. */
   readonly obey: (order: SwitchOrder) => Promise<void>
@@ -86,9 +85,9 @@ export class SwitchOrderSync {
     if (order !== undefined) for (const peer of peers) void this.tell(peer, order)
   }
 
-  /** Sends the order to one peer and returns the outcome; never rejects. Tries even peers that look too old, as their record may predate an upgrade. */
+  /** Sends the order to one peer and returns the outcome; never rejects. */
   private async tell(peer: PeerId, order: SwitchOrder): Promise<Answer> {
-    const { rpc, registry, clock, isTooOld } = this.init
+    const { rpc, registry, clock } = this.init
     try {
       const theirs = await rpc.request(peer, SWITCH_ORDER_REQUEST, order, TIMEOUT_MS)
       if (!isNewer(theirs, order)) return { outcome: 'obeyed', error: undefined, obeyedAt: clock.now() }
@@ -96,7 +95,6 @@ export class SwitchOrderSync {
       return { outcome: 'failed', error, newerSerial: registry.isAdmin(peer) ? theirs.serial : 0 }
     } catch (thrown) {
       const { code, message } = toCodedError(thrown)
-      if (code === 'wire.unknown_type' || isTooOld(peer)) return { outcome: 'too_old', error: undefined }
       const isAway = isNetworkError({ code })
       return isAway ? { outcome: 'away', error: undefined } : { outcome: 'failed', error: message }
     }

@@ -10,7 +10,7 @@ type Opened = Pick<SwitchControlInit, 'switches' | 'registry' | 'clock' | 'event
 
 export function createSwitchControl(
   opened: Opened,
-  { rpc, rights, features, membership, queue, worker, submitter, hooks }: MeshNode,
+  { rpc, rights, membership, queue, worker, submitter, hooks }: MeshNode,
   transport: Transport,
   followMesh: () => Promise<void>,
 ): SwitchControl {
@@ -21,7 +21,6 @@ export function createSwitchControl(
     rights,
     transport,
     followMesh,
-    isTooOld: (peer) => features.lacks(peer, 'switch_orders'),
     followWork: () => {
       membership.refreshRecord()
       queue.policyChanged()

@@ -30,6 +30,7 @@ export function createRoleCheckedTransport(
     hangUp: (peer) => transport.hangUp(peer),
     doubt: (peer) => transport.doubt?.(peer),
     setRelayRules: (rules) => transport.setRelayRules?.(rules),
+    onGreeting: (handler) => transport.onGreeting?.(handler),
     onPeer: (handler) => transport.onPeer(handler),
     linkOf: (peer) => transport.linkOf(peer),
     publish: (message) => transport.publish(message),

@@ -1,7 +1,14 @@
 /** The drivers' interfaces to the network and timers, which a simulation replaces with virtual ones. `MeshNetwork` in `net/` implements `Transport` directly. */
 import type { Duplex } from 'node:stream'
 import type { PeerId } from '../../base/index.ts'
-import type { PeerConnectionInfo, PeerEvent, Protocol, RelayRules, SendResult } from '../../net/index.ts'
+import type {
+  Greeting,
+  PeerConnectionInfo,
+  PeerEvent,
+  Protocol,
+  RelayRules,
+  SendResult,
+} from '../../net/index.ts'
 
 export type { PeerEvent, SendResult }
 
@@ -28,6 +35,8 @@ export interface Transport {
   doubt?(peer: PeerId): void
   /** Absent in networks without relays. */
   setRelayRules?(rules: RelayRules): void
+  /** Absent in simulated networks, which have one protocol. */
+  onGreeting?(handler: (peer: PeerId, greeting: Greeting) => void): void
   onPeer(handler: (event: PeerEvent) => void): void
   /** Returns the network path and addresses of the peer's connection. `undefined` if disconnected, or if the transport has no addresses. */
   linkOf(peer: PeerId): PeerConnectionInfo | undefined

@@ -12,6 +12,7 @@ import { type Calling, calling, cli, type Ended, FakeNode, type Setup } from '..
 
 const invite = createInvite({
   rootPublicKey: SigningKey.generate().publicKey,
+  hostKey: SigningKey.generate().publicKey,
   urls: ['http://192.168.1.4:9847'],
   ttlMs: 60_000,
   nowUnixMs: 0,

@@ -74,7 +74,10 @@ async function inviteFile(more: Partial<Parameters<typeof createInvite>[0]> = {}
   const { rootPublicKey } = await loadIdentity(dataDir, Date.now())
   const path = join(dataDir, 'invite')
   const urls = ['http://127.0.0.1:1']
-  writeFileSync(path, createInvite({ rootPublicKey, urls, ttlMs: 60_000, nowUnixMs: 0, ...more }).text)
+  writeFileSync(
+    path,
+    createInvite({ rootPublicKey, hostKey: rootPublicKey, urls, ttlMs: 60_000, nowUnixMs: 0, ...more }).text,
+  )
   return path
 }
 

@@ -13,7 +13,9 @@ import type {
   PeerDiagnostics,
   WslView,
 } from '../../../src/features/doctor/spec.ts'
-import { buildClockProblem, buildProblemViews, type NodeView } from '../../../src/node/control/index.ts'
+import type { NodeView } from '../../../src/node/control/index.ts'
+import { buildClockProblem } from '../../../src/node/control/mesh-problems.ts'
+import { buildProblemViews } from '../../../src/node/control/problem.ts'
 import { FakeService } from '../../cli/service/fake-service.ts'
 import { cli } from '../../cli/support.ts'
 import { ATTIC, DESK, FakeControl, NODES, NOW, STATUS } from '../../node/control/fake-control.ts'
@@ -29,7 +31,7 @@ const WORKS: AddressProbeView = {
 }
 const trial = (fields: Partial<AddressProbeView>): AddressProbeView => ({ ...WORKS, ...fields })
 const SILENT = trial({ outcome: 'silent', via: undefined })
-const MEMBER: PeerDiagnostics = { node: ATTIC, there: [WORKS], back: { trials: [WORKS] }, isTooOld: false }
+const MEMBER: PeerDiagnostics = { node: ATTIC, there: [WORKS], back: { trials: [WORKS] } }
 
 const attic = (fields: Partial<NodeView>): NodeView => ({
   ...present(NODES[1], 'attic'),
@@ -443,7 +445,6 @@ describe('no fault is', () => {
         view: { status: 'dead', orders: { ...attic({}).orders, retired: true } },
       },
     ],
-    ['a member of version 0.1', { member: { back: undefined, isTooOld: true } }],
   ])('%s', async (_, given) => {
     expect(await doctor(controlOf(given))).toMatchObject({
       code: 0,
@@ -464,11 +465,6 @@ test('a machine whose node was killed is not called off as well', async () => {
   const { out } = await doctor(controlOf({ member, view: { status: 'dead' } }))
   expect(out).toMatch(/attic is on, but no node/i)
   expect(out).not.toMatch(/is off/)
-})
-
-test('a member of version 0.1 is too old to call back, and that is said', async () => {
-  const { out } = await doctor(controlOf({ member: { back: undefined, isTooOld: true } }))
-  expect(out).toMatch(/\npopuli 0\.1\.0 on attic is too old to call back.*: update populi on attic\.\n$/)
 })
 
 test('no leader: the missing voters are named, and once', async () => {

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest'
-import { LOG_FEATURES } from '../../../src/authority/index.ts'
 import { done } from '../../node/support/expelling.ts'
 import { TaskScene } from '../../node/support/task-scene.ts'
 import type { VirtualMesh } from '../../node/support/virtual-mesh.ts'
@@ -35,23 +34,6 @@ test('3 legacy machines: each is frozen without an order, and runs its own tasks
     state: 'completed',
     attempt: { nodeId: 'a' },
   })
-})
-
-test('3 voters: a frozen machine refuses the tasks of one that goes back to an older version', async () => {
-  const scene = await TaskScene.start()
-  const { mesh } = scene
-  await freeze(mesh, 'b')
-  mesh.kill('a')
-  mesh.versions.set('a', {
-    ...LOG_FEATURES,
-    known: new Set([...LOG_FEATURES.known].filter((name) => name !== 'fleet')),
-  })
-  await mesh.boot('a')
-  await mesh.time.run(4000)
-  scene.submit(['sleep', '1'], { on: 'b' })
-  await mesh.time.run(4000)
-  expect(mesh.get('b').executor.spans).toEqual([])
-  expect(() => mesh.get('c').node.features.refuseIfLacked('fleet')).toThrow('do not know it: a (')
 })
 
 test('3 voters: a frozen machine keeps its schedule until another one fits, and gets no new one', async () => {

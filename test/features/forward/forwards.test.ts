@@ -193,12 +193,10 @@ it('2 machines: no forward leads to a port of the node itself, nor to one that i
   await expect(scene.open({ port: back }).port).rejects.toMatchObject({ code: 'forward.node_port' })
 })
 
-it('a forward to this machine, to an older version or to an unknown machine is refused', async () => {
+it('a forward to this machine or to an unknown machine is refused', async () => {
   const port = await scene.program(echo)
   await expect(scene.open({ to: 'desk', port }).port).rejects.toMatchObject({ code: 'forward.runs_here' })
   await expect(scene.open({ to: 'nas', port }).port).rejects.toMatchObject({ code: 'task.no_such_node' })
-  scene.tooOld.add(scene.attic.peer)
-  await expect(scene.open({ port }).port).rejects.toMatchObject({ code: 'forward.too_old' })
 })
 
 it('a forward to a task leads to the machine that runs it, and ends with the task', async () => {

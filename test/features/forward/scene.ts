@@ -60,7 +60,6 @@ export class Scene {
   /** Both nodes know the same orders. */
   readonly adminStates = new Map<PeerId, AdminState>()
   readonly tasks = new Map<string, { record: Pick<TaskRecord, 'state' | 'attempt'> }>()
-  readonly tooOld = new Set<PeerId>()
   areCallersGuests = false
   findLoopback: GuestSandboxPolicy['findLoopback'] = async () => undefined
   private readonly servers: Server[] = []
@@ -201,7 +200,6 @@ export class Scene {
         return { task }
       },
       describeMissingPath: () => undefined,
-      isTooOld: (peer) => this.tooOld.has(peer),
       mayBeGuest: async () => this.areCallersGuests,
       findLoopback: (...target) => this.findLoopback(...target),
       isAdmin: (peer) => !this.submitters.has(peer),

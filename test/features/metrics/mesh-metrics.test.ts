@@ -48,7 +48,6 @@ class Mesh {
       rights: { role: isAdmin ? 'admin' : 'worker', refusalHere: () => (isAdmin ? undefined : refusal) },
       members: () => members,
       adminState: (peer) => ({ isRetired: peer === 'retired' }) as never,
-      isTooOld: (peer) => peer === 'older',
       stats: () => stats(more),
       gpus: {
         facts: { gpus: [], sample: undefined, others: [] },
@@ -83,17 +82,12 @@ describe('the metrics of a node', () => {
 
   it('come from the node that is named, and fail when it is away or unknown', async () => {
     const mesh = new Mesh()
-    const older = { record: { version: '0.2.0' } as never }
-    const all = [desk, member('attic'), member('nas'), member('older', older)]
+    const all = [desk, member('attic'), member('nas')]
     const from = mesh.node('desk', all)
     mesh.node('attic', all, { running: 4 })
     expect(parseStrictly(await from.read('Attic')).value('populi_running', { node: 'attic' })).toBe(4)
     await expect(from.read('nas')).rejects.toMatchObject({ code: 'net.peer_unreachable' })
     await expect(from.read('atic')).rejects.toThrow('atic')
-    const ofOlder = parseStrictly(await from.read('older'))
-    expect(ofOlder.series).toEqual([
-      { name: 'populi_node_info', labels: { node: 'older', version: '0.2.0' }, value: 1 },
-    ])
   })
 
   it('are looked for at all machines that belong to the mesh, also at those that are away', () => {

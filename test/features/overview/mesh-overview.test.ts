@@ -1,7 +1,6 @@
 /** One call that tells what the whole mesh does, over several composed nodes. */
 
 import { afterEach, expect, it, vi } from 'vitest'
-import { LOG_FEATURES, type LogFeatures } from '../../../src/authority/index.ts'
 import { type CodedError, LIMITS, type Role, type TaskId, toCodedError } from '../../../src/base/index.ts'
 import { create } from '../../../src/features/overview/node/index.ts'
 import type { OVERVIEW_CALLS, OverviewView } from '../../../src/features/overview/spec.ts'
@@ -13,9 +12,6 @@ import { CoreControlHandlers } from '../../../src/node/local/local-control.ts'
 import type { PlacementGpu } from '../../../src/placement/index.ts'
 import { raw } from '../../node/support/rpc-pair.ts'
 import { TEST_CONFIG, VirtualMesh } from '../../node/support/virtual-mesh.ts'
-
-/** Stands for version 0.1, which knows no feature. */
-const OLD: LogFeatures = { ...LOG_FEATURES, known: new Set() }
 
 const GPU: PlacementGpu = {
   uuid: 'GPU-1',
@@ -33,15 +29,9 @@ let controls: Map<string, ReturnType<typeof controlOf>>
 
 afterEach(() => expect(mesh.failures).toEqual([]))
 
-async function start(
-  names: readonly string[],
-  versions: Readonly<Record<string, LogFeatures>> = {},
-  roles: Readonly<Record<string, Role>> = {},
-): Promise<void> {
-  mesh = await VirtualMesh.start(names, {}, {}, versions, roles)
-  controls = new Map(
-    names.filter((name) => versions[name] === undefined).map((name) => [name, controlOf(name)]),
-  )
+async function start(names: readonly string[], roles: Readonly<Record<string, Role>> = {}): Promise<void> {
+  mesh = await VirtualMesh.start(names, {}, {}, {}, roles)
+  controls = new Map(names.map((name) => [name, controlOf(name)]))
   await mesh.time.until('all know each other', () =>
     mesh.nodes.every(({ node }) => node.membership.members().every(({ status }) => status === 'alive')),
   )
@@ -163,16 +153,6 @@ it('3 machines, one killed: it is shown as gone, and the others go on without it
   expect(view.tasks).toMatchObject([{ name: 'forever', submitter: 'c', node: 'b', state: 'running' }])
 })
 
-it('2 machines, one with version 0.1: it is shown from its record and never asked', async () => {
-  await start(['a', 'b'], { b: OLD })
-  const view = await poll('a')
-  expect(statisticsOf(view, 'b')).toMatchObject({ from: 'record', silence: 'older_version' })
-  expect(statisticsOf(view, 'a')).toEqual({ from: 'told', ageMs: 0 })
-  expect(await settled(controls.get('a')?.cancelAt({ taskId: '7', node: 'b' }))).toMatchObject({
-    code: 'task.elsewhere',
-  })
-})
-
 it('2 machines, one stops answering: its last figures stay and get older, and the call waits for a second at most', async () => {
   await start(['a', 'b'])
   submit('b', ['forever'], { on: 'b' })
@@ -211,7 +191,7 @@ it('nobody looks: nobody is asked; two people who look share the answers', async
 })
 
 it('a worker learns no names of tasks, and an admin cancels a task at the machine of its submitter', async () => {
-  await start(['a', 'b', 'rented'], {}, { rented: 'worker' })
+  await start(['a', 'b', 'rented'], { rented: 'worker' })
   const id = submit('b', ['forever'], { on: 'b' })
   await mesh.time.run(500)
   const seen = await poll('rented')

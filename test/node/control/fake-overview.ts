@@ -110,6 +110,7 @@ export const meshTask = (id: string, name: string, more: Partial<MeshTaskView> =
 export const OVERVIEW: OverviewView = {
   node: nodeId('desk'),
   atUnixMs: unixMs(NOW),
+  forecast: { atUnixMs: unixMs(NOW), tasks: [], spans: [] },
   authority: {
     role: 'leader',
     leader: nodeId('desk'),

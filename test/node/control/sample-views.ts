@@ -59,6 +59,8 @@ export const STATUS: StatusView = {
   runningHere: 0,
   remoteExecute: { enabled: false, reason: 'lease_gating_disabled' },
   gpusWithheld: [],
+  warnings: [],
+  problems: [],
 }
 
 export const LONE_STATUS: StatusView = {

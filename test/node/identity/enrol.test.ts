@@ -28,10 +28,9 @@ function answerOf(mesh: TestMesh, request: EnrolRequest, change: object = {}): E
     record,
     request,
     rootPublicKey: mesh.rootKey.publicKey,
-    signer: mesh.rootKey,
+    signer: mesh.hostKey,
     credential,
     roster,
-    nowUnixMs: NOW,
     ...change,
   })
 }
@@ -70,7 +69,13 @@ describe('enrolment: the request', () => {
   it('with an invite that this mesh does not know is refused', async () => {
     const mesh = new TestMesh()
     const rootPublicKey = mesh.rootKey.publicKey
-    const made = createInvite({ rootPublicKey, urls: ['http://a'], ttlMs: HOUR, nowUnixMs: NOW })
+    const made = createInvite({
+      rootPublicKey,
+      hostKey: mesh.hostKey.publicKey,
+      urls: ['http://a'],
+      ttlMs: HOUR,
+      nowUnixMs: NOW,
+    })
     expect(await codeOf(() => mesh.enrol(joinerOf(made.text).request))).toBe('enrol.invite_unknown')
   })
 
@@ -228,14 +233,6 @@ describe('enrolment: the answer', () => {
     expect(await codeOf(() => verify(answerOf(mesh, request, { credential: forged })))).toBe(
       'enrol.answer_invalid',
     )
-  })
-
-  it('leaves out who is not valid any more, instead of keeping everybody out', () => {
-    const { request, verify } = joinerOf(mesh.invite())
-    const fields = { peerId: request.peerId, nodeId: nodeId('old'), roles: ['mesh' as const], nowUnixMs: 0 }
-    const ended = { ...issueCredential(mesh.rootKey, fields), addresses: [] }
-    const roster = [ended, ...mesh.roster.values()]
-    expect(verify(answerOf(mesh, request, { roster })).roster).toEqual([...mesh.roster.values()])
   })
 
   it('for a machine that the mesh knows under another name says under which', () => {

@@ -34,13 +34,14 @@ export class TestClock implements Clock {
 
 export class TestMesh {
   readonly rootKey = SigningKey.generate()
+  readonly hostKey = SigningKey.generate()
   readonly clock: TestClock
   readonly invites = new Map<string, InviteRecord>()
   readonly roster = new Map<PeerId, RosterPeer>()
 
   constructor(clock = new TestClock()) {
     this.clock = clock
-    const peerId = peerIdOfPublicKey(SigningKey.generate().publicKey)
+    const peerId = peerIdOfPublicKey(this.hostKey.publicKey)
     this.admit(peerId, 'desktop', ['/ip4/192.168.7.7/tcp/9846'])
   }
 
@@ -53,7 +54,13 @@ export class TestMesh {
       rootPublicKey: this.rootKey.publicKey,
       nowUnixMs: this.clock.wallMs,
     }
-    const { text, record } = createInvite({ rootPublicKey, urls, ttlMs, nowUnixMs })
+    const { text, record } = createInvite({
+      rootPublicKey,
+      hostKey: this.hostKey.publicKey,
+      urls,
+      ttlMs,
+      nowUnixMs,
+    })
     this.invites.set(record.inviteId, record)
     return text
   }
@@ -68,8 +75,8 @@ export class TestMesh {
     this.invites.set(record.inviteId, { ...record, usedBy: request.peerId })
     const roster = [...this.roster.values()]
     const { publicKey: rootPublicKey } = this.rootKey
-    const signer = this.rootKey
-    return createEnrolAnswer({ record, request, rootPublicKey, signer, credential, roster, nowUnixMs })
+    const signer = this.hostKey
+    return createEnrolAnswer({ record, request, rootPublicKey, signer, credential, roster })
   }
 
   private admit(peerId: PeerId, name: string, addresses: readonly string[]): RosterPeer {
@@ -82,24 +89,24 @@ export class TestMesh {
 
 /** The text of the invite with other content, and with the right length and checksum. */
 export function forgeInvite(text: string, change: (content: unknown[]) => unknown): string {
-  const bytes = Buffer.from(text.slice('populi1.'.length), 'base64url')
+  const bytes = Buffer.from(text.slice('populi2.'.length), 'base64url')
   return packInvite(encodeCbor(change(decodeCbor(bytes.subarray(2, -4)))))
 }
 
 export function packInvite(content: Uint8Array): string {
   const body = Buffer.concat([Buffer.from([content.length >> 8, content.length & 255]), content])
-  const checksum = createHash('sha256').update('populi1').update(body).digest().subarray(0, 4)
-  return `populi1.${Buffer.concat([body, checksum]).toString('base64url')}`
+  const checksum = createHash('sha256').update('populi2').update(body).digest().subarray(0, 4)
+  return `populi2.${Buffer.concat([body, checksum]).toString('base64url')}`
 }
 
 /** The same invite with one bit of its secret changed. */
 export const withWrongSecret = (text: string): string =>
-  forgeInvite(text, ([urls, fingerprint, id, secret, expires]) => [
+  forgeInvite(text, ([urls, fingerprint, id, secret, ...rest]) => [
     urls,
     fingerprint,
     id,
     (secret as Uint8Array).map((byte, index) => (index === 0 ? byte ^ 1 : byte)),
-    expires,
+    ...rest,
   ])
 
 /** A folder of its own per call, removed after the test. */

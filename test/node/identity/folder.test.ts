@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest'
 import { CodedError, LIMITS } from '../../../src/base/index.ts'
 import { initScope, loadIdentity, SigningKey } from '../../../src/node/identity/index.ts'
 import { nodeIdOfHost } from '../../../src/node/identity/init-scope.ts'
-import { loadOrCreateKey, nodeKeyPath, rootKeyPath } from '../../../src/node/identity/key-file.ts'
+import { loadOrCreateKey, nodeKeyPath } from '../../../src/node/identity/key-file.ts'
 import { createPrivateFile } from '../../../src/node/identity/private-file.ts'
 import { codeOf, NOW, temporaryFolder } from './fixtures.ts'
 
@@ -20,14 +20,13 @@ describe('the folder of an identity', () => {
     const dataDir = join(await temporaryFolder(), 'deep', 'populi')
     const made = await init(dataDir)
     const found = await load(dataDir)
-    const { key, rootKey, ...rest } = found
+    const { key, ...rest } = found
     expect(made).toMatchObject(rest)
     expect(key.exportSeed()).toEqual(made.key.exportSeed())
-    expect(rootKey?.exportSeed()).toEqual(made.rootKey?.exportSeed())
     expect(found).toMatchObject({ nodeId: 'desktop', credential: { roles: ['mesh'] } })
 
     expect(await modeOf(dataDir)).toBe('700')
-    expect((await readdir(dataDir)).sort()).toEqual(['identity.cbor', 'identity.key', 'scope-root.key'])
+    expect((await readdir(dataDir)).sort()).toEqual(['identity.cbor', 'identity.key'])
     for (const name of await readdir(dataDir)) expect(await modeOf(join(dataDir, name))).toBe('600')
     expect((await stat(nodeKeyPath(dataDir))).size).toBe(32)
   })
@@ -46,27 +45,27 @@ describe('the folder of an identity', () => {
     expect(await codeOf(() => load(join(dataDir, 'absent')))).toBe('store.absent')
   })
 
-  it('init that was interrupted before its last step is run again with the same keys', async () => {
+  it('init that was interrupted before its last step is run again with the same key', async () => {
     const dataDir = await temporaryFolder()
     const seen: string[] = []
     const crash = initScope({
       dataDir,
       nowUnixMs: NOW,
-      createStores: async ({ scopeId, peerId }) => {
-        seen.push(scopeId, peerId)
+      createStores: async ({ peerId }) => {
+        seen.push(peerId)
         throw new CodedError('store.write_failed', { path: dataDir, reason: 'ENOSPC' })
       },
     })
     await expect(crash).rejects.toMatchObject({ code: 'store.write_failed' })
     expect(await codeOf(() => load(dataDir))).toBe('store.absent')
-    const { scopeId, peerId } = await init(dataDir)
-    expect([scopeId, peerId]).toEqual(seen)
+    const { peerId } = await init(dataDir)
+    expect([peerId]).toEqual(seen)
   })
 
-  it('init that was interrupted between the two keys is run again', async () => {
+  it('init that was interrupted while it wrote a file is run again', async () => {
     const dataDir = await temporaryFolder()
     const key = await loadOrCreateKey(nodeKeyPath(dataDir))
-    await writeFile(join(dataDir, 'scope-root.key.new-0123'), new Uint8Array(7), { mode: 0o600 })
+    await writeFile(join(dataDir, 'identity.cbor.new-0123'), new Uint8Array(7), { mode: 0o600 })
     expect((await init(dataDir)).key.publicKey).toEqual(key.publicKey)
   })
 
@@ -97,7 +96,7 @@ describe('the folder of an identity', () => {
   it.each([0o640, 0o604, 0o660, 0o644])('a file with mode %o is refused', async (mode) => {
     const dataDir = await temporaryFolder()
     await init(dataDir)
-    for (const name of ['identity.key', 'scope-root.key', 'identity.cbor']) {
+    for (const name of ['identity.key', 'identity.cbor']) {
       await chmod(join(dataDir, name), mode)
       const failure = load(dataDir)
       await expect(failure).rejects.toMatchObject({ code: 'store.not_private' })
@@ -130,18 +129,13 @@ describe('the folder of an identity', () => {
   it('files that do not fit each other are damaged', async () => {
     const dataDir = await temporaryFolder()
     await init(dataDir)
-    const [key, rootKey] = [await readFile(nodeKeyPath(dataDir)), await readFile(rootKeyPath(dataDir))]
+    const key = await readFile(nodeKeyPath(dataDir))
     await writeFile(nodeKeyPath(dataDir), SigningKey.generate().exportSeed())
     expect(await codeOf(() => load(dataDir))).toBe('store.corrupt')
     await rm(nodeKeyPath(dataDir))
     expect(await codeOf(() => load(dataDir))).toBe('store.corrupt')
     await writeFile(nodeKeyPath(dataDir), key, { mode: 0o600 })
-    await writeFile(rootKeyPath(dataDir), SigningKey.generate().exportSeed())
-    expect(await codeOf(() => load(dataDir))).toBe('store.corrupt')
-    await writeFile(rootKeyPath(dataDir), rootKey)
     await load(dataDir)
-    await rm(rootKeyPath(dataDir))
-    expect((await load(dataDir)).rootKey).toBeUndefined()
   })
 
   it('an identity file with any byte changed, or cut off, is damaged', async () => {

@@ -6,8 +6,9 @@ import { rootFingerprintOf, scopeIdOfRootKey } from '../../../src/node/identity/
 import { codeOf, forgeInvite, HOUR, NOW, packInvite } from './fixtures.ts'
 
 const rootPublicKey = SigningKey.generate().publicKey
+const hostKey = SigningKey.generate().publicKey
 const create = (urls: readonly string[] = ['http://192.168.1.5:9847'], ttlMs = HOUR) =>
-  createInvite({ rootPublicKey, urls, ttlMs, nowUnixMs: NOW })
+  createInvite({ rootPublicKey, hostKey, urls, ttlMs, nowUnixMs: NOW })
 
 /** The defect of a text. The error must never repeat the text itself. */
 function reasonOf(text: string): string {
@@ -28,21 +29,12 @@ describe('invite', () => {
       urls: ['http://192.168.1.5:9847', 'https://mesh.example'],
       scopeId: scopeIdOfRootKey(rootPublicKey),
       rootFingerprint: rootFingerprintOf(rootPublicKey),
+      hostKey,
       inviteId: record.inviteId,
       derivedKey: record.derivedKey,
       expiresUnixMs: NOW + HOUR,
     })
-    expect(text).toMatch(/^populi1\.[A-Za-z0-9_-]{150,250}$/)
-  })
-
-  it('pins the key of the inviting machine, and then has a form that version 0.1 does not read', () => {
-    const hostKey = SigningKey.generate().publicKey
-    const { text } = createInvite({ rootPublicKey, hostKey, urls: ['http://a'], ttlMs: HOUR, nowUnixMs: NOW })
     expect(text).toMatch(/^populi2\.[A-Za-z0-9_-]{150,300}$/)
-    expect(parseInvite(`Here it is:\n> ${text.slice(0, 99)}\n> ${text.slice(99)}\nBye`)).toMatchObject({
-      hostKey,
-    })
-    expect(reasonOf(text.replace('populi2.', 'populi1.'))).toContain('a character in it was changed')
   })
 
   it('its record does not hold the secret, and no two invites share anything', () => {
@@ -66,7 +58,7 @@ describe('invite', () => {
 
   it('is known to be cut off wherever it is cut off', () => {
     const { text } = create()
-    for (let length = 'populi1.'.length; length < text.length; length += 1) {
+    for (let length = 'populi2.'.length; length < text.length; length += 1) {
       expect(reasonOf(text.slice(0, length))).toBe('its end is missing')
     }
   })
@@ -89,9 +81,9 @@ describe('invite', () => {
     ['   ', 'it is empty'],
     ['hello', 'it does not contain "populi2."'],
     ['https://example.org/', 'it does not contain "populi2."'],
-    ['populi3.AAAA', 'format 3, but this version of populi reads formats 1 and 2'],
-    ['populi1.', 'its end is missing'],
-    [`populi1.${'A'.repeat(LIMITS.inviteTextCharsMax)}`, 'but the limit is 65536'],
+    ['populi3.AAAA', 'format 3, but this version of populi reads format 2'],
+    ['populi2.', 'its end is missing'],
+    [`populi2.${'A'.repeat(LIMITS.inviteTextCharsMax)}`, 'but the limit is 65536'],
   ])('"%.20s" is told apart', (text, reason) => {
     expect(reasonOf(text)).toContain(reason)
   })
@@ -104,7 +96,7 @@ describe('invite', () => {
     ['quoted-printable', (text) => `${text.slice(0, 75)}=\r\n${text.slice(75)}`],
     ['backticks within a sentence', (text) => `Install it, then run \`populi join ${text}\` on attic.`],
     ['quotes of a word processor', (text) => `“${text}”`],
-    ['a sentence that names another one', (text) => `Paste the whole populi1.… string:\n${text}\nSee you`],
+    ['a sentence that names another one', (text) => `Paste the whole populi2.… string:\n${text}\nSee you`],
     ['invisible characters', (text) => `\ufeff${text.slice(0, 50)}\u00ad\u200b${text.slice(50)}`],
     ['UTF-16', (text) => Buffer.from(`\ufeff${text}\r\n`, 'utf16le').toString()],
     ['another invite behind it', (text) => `${text}${create().text}`],
@@ -131,8 +123,8 @@ describe('invite', () => {
   it('whatever the text, the only failure is a malformed invite', async () => {
     const anything = fc.oneof(
       fc.string({ maxLength: 300 }),
-      fc.string({ maxLength: 300 }).map((text) => `populi1.${text}`),
-      fc.base64String({ maxLength: 300 }).map((text) => `populi1.${text.replaceAll('=', '')}`),
+      fc.string({ maxLength: 300 }).map((text) => `populi2.${text}`),
+      fc.base64String({ maxLength: 300 }).map((text) => `populi2.${text.replaceAll('=', '')}`),
       fc.uint8Array({ maxLength: 300 }).map(packInvite),
       fc.tuple(fc.nat(4), fc.anything({ maxDepth: 1 })).map(([position, value]) => {
         const plain = typeof value === 'string' || typeof value === 'number' ? value : null

@@ -9,7 +9,6 @@ import { createFacade, type EnrolHandler, type Facade } from '../../../src/http/
 import {
   type CreateStores,
   createEnrolAnswer,
-  initScope,
   joinScope,
   loadIdentity,
 } from '../../../src/node/identity/index.ts'
@@ -83,7 +82,6 @@ describe('join', () => {
     const made = await joinWith(mesh, dataDir, mesh.invite(urls), { addresses })
     const found = await loadIdentity(dataDir, NOW)
     expect(found).toMatchObject({ nodeId: 'laptop', scopeId: mesh.scopeId, peerId: made.peerId })
-    expect(found.rootKey).toBeUndefined()
     expect(found.rootPublicKey).toEqual(mesh.rootKey.publicKey)
     expect(found.roster).toEqual([...mesh.roster.values()])
     expect(mesh.roster.get(made.peerId)?.addresses).toEqual(addresses)
@@ -214,17 +212,6 @@ describe('join', () => {
     expect(prepared).toEqual([])
   })
 
-  it('keeps away from a folder with the root key of an unfinished mesh', async () => {
-    const mesh = new TestMesh()
-    const dataDir = await temporaryFolder()
-    const crash = async () => {
-      throw new CodedError('store.write_failed', { path: dataDir, reason: 'ENOSPC' })
-    }
-    await expect(initScope({ dataDir, nowUnixMs: NOW, createStores: crash })).rejects.toThrow()
-    expect(await codeOf(() => joinWith(mesh, dataDir, mesh.invite()))).toBe('store.unfinished_init')
-    expect(await readdir(dataDir)).toContain('scope-root.key')
-  })
-
   it.each([
     [-25, '25 hours'],
     [60 * 24, '60 days'],
@@ -353,10 +340,9 @@ describe('join, when something else answers', () => {
     const { urls } = await serve(attacker, async (request) => {
       const [credential] = [...attacker.roster.values()]
       if (credential === undefined) throw new CodedError('enrol.invite_unknown')
-      const { rootKey: signer, clock } = attacker
+      const { rootKey: signer } = attacker
       const rootPublicKey = signer.publicKey
       const record = { derivedKey: new Uint8Array(32) }
-      const nowUnixMs = clock.wallMs
       return createEnrolAnswer({
         record,
         request,
@@ -364,7 +350,6 @@ describe('join, when something else answers', () => {
         signer,
         credential,
         roster: [],
-        nowUnixMs,
       })
     })
     const through = forgeInvite(text, (content) => content.with(0, urls))

@@ -8,7 +8,7 @@ import {
   logIndex,
   nodeId,
   type PeerId,
-  PROTOCOL_FEATURES,
+  PROTOCOL_NUMBER,
   silentLogger,
   term,
   unixMs,
@@ -21,7 +21,7 @@ import { peerIdOfPublicKey } from '../../../src/node/identity/signing-key.ts'
 import { EnrolmentService } from '../../../src/node/joining/enrolment.ts'
 import { MemberRegistry } from '../../../src/node/members/member-registry.ts'
 import { verifyRosterEntry } from '../../../src/node/open-node.ts'
-import { TestClock } from '../identity/fixtures.ts'
+import { TestClock, withWrongSecret } from '../identity/fixtures.ts'
 
 const MINUTE = 60_000
 const DAY = 24 * 60 * MINUTE
@@ -37,11 +37,8 @@ class Mesh {
   readonly machine = new AuthorityStateMachine({ appliedIndex: logIndex(0), records: new Map() })
   readonly rootKey = SigningKey.generate()
   readonly hosts: Host[] = []
-  /** Machines of version 0.1 belong to the mesh. */
-  hasOld: boolean
 
-  constructor(hasOld = false) {
-    this.hasOld = hasOld
+  constructor() {
     const { rootKey, clock } = this
     const key = SigningKey.generate()
     const peerId = peerIdOfPublicKey(key.publicKey)
@@ -61,34 +58,21 @@ class Mesh {
   /** As the leader does it. */
   async execute(command: AuthorityCommand, requester: PeerId) {
     if (command.type === 'roster.admit') this.desk.registry.checkAdmission(command.entry)
-    if (command.type === 'invite.create' && command.admits !== undefined) this.enableOwnKeys()
     const answer = this.apply(command, requester)
     if (!answer.ok) throw new CodedError(answer.code as 'enrol.invite_used', answer.details)
     return { answer }
   }
 
-  enableOwnKeys(): void {
-    if (this.hasOld) throw new CodedError('authority.feature_off', { feature: 'own_keys', nodes: 'nas' })
-    if (this.machine.features().length > 0) return
-    this.apply({ type: 'feature.enable', feature: 'own_keys' })
-    for (const { registry } of this.hosts) registry.endRootKey()
-  }
-
   /** What `populi join` does, and then the start of the new node. */
-  async join(
-    host: Host,
-    text: string,
-    name: string,
-    features = Object.keys(PROTOCOL_FEATURES),
-  ): Promise<Host> {
+  async join(host: Host, text: string, name: string, version = PROTOCOL_NUMBER): Promise<Host> {
     const invite = parseInvite(text)
     const key = SigningKey.generate()
-    const request = createEnrolRequest(invite, key, { nodeId: nodeId(name), addresses: [] })
-    const answer = await host.enrolment.enrol({ ...request, features }, '127.0.0.1')
+    const request = createEnrolRequest(invite, key, { nodeId: nodeId(name), addresses: [] }, version)
+    const answer = await host.enrolment.enrol(request, '127.0.0.1')
     const context = { url: 'http://desk', nowUnixMs: this.clock.wallMs }
     const enrolled = verifyEnrolAnswer(invite, request, answer, context)
     const { peerId, scopeId } = request
-    const identity = { ...enrolled, scopeId, peerId, key, nodeId: request.nodeId, rootKey: undefined }
+    const identity = { ...enrolled, scopeId, peerId, key, nodeId: request.nodeId }
     return this.addHost(identity, this.machine.roster())
   }
 
@@ -109,10 +93,9 @@ class Mesh {
       logger: silentLogger,
     })
     registry.add(roster)
-    if (machine.features().length > 0) registry.endRootKey()
     const enrolment = new EnrolmentService({
       identity,
-      heldRootKey: () => (this.hosts[0]?.identity === identity ? this.rootKey : undefined),
+      version: '0.8.0',
       authority: { execute: (command: AuthorityCommand) => this.execute(command, identity.peerId) },
       driver: { machine },
       registry,
@@ -178,49 +161,34 @@ test('what a worker signs counts nowhere', async () => {
   expect(mesh.desk.registry.isKnown(entry.peer)).toBe(false)
 })
 
-test('a stolen root key is worth nothing when the mesh has own keys, whoever brings what it has signed', async () => {
-  const mesh = new Mesh(true)
+test('the leader admits no machine that the root key has signed, but a node that lags learns of one from an admin', async () => {
+  const mesh = new Mesh()
   const nas = await mesh.join(mesh.desk, (await mesh.desk.enrolment.invite({ ttlMs })).invite, 'nas')
-  const [early, late] = [forgedBy(mesh.rootKey, mesh.clock.wallMs), forgedBy(mesh.rootKey, mesh.clock.wallMs)]
-  mesh.desk.registry.add([early], nas.identity.peerId)
-  expect(mesh.desk.registry.isAdmitted(early.peer)).toBe(true)
-  mesh.hasOld = false
-  mesh.enableOwnKeys()
-  mesh.desk.registry.add([late], nas.identity.peerId)
-  expect([early, late].map(({ peer }) => mesh.desk.registry.isKnown(peer))).toEqual([false, false])
-  expect(() => mesh.desk.registry.checkAdmission(late)).toThrow('the former root key has signed it')
-  expect(rolesAt(mesh.desk)).toEqual([
-    ['desk', 'admin'],
-    ['nas', 'admin'],
-  ])
+  const entry = forgedBy(mesh.rootKey, mesh.clock.wallMs)
+  const { registry } = mesh.desk
+  expect(() => registry.checkAdmission(entry)).toThrow('the root key has signed it')
+  registry.add([entry], nas.identity.peerId)
+  expect([registry.isAdmitted(entry.peer), registry.isConfirmed(entry.peer)]).toEqual([true, false])
+  registry.expel(new Set([nas.identity.peerId]))
+  expect(registry.isKnown(entry.peer)).toBe(false)
 })
 
-test('while a machine of version 0.1 belongs to the mesh, the root key admits, and a role is refused with its name', async () => {
-  const mesh = new Mesh(true)
-  const { invite } = await mesh.desk.enrolment.invite({ ttlMs })
-  expect(invite).toMatch(/^populi1\./)
-  const nas = await mesh.join(mesh.desk, invite, 'nas', [])
-  expect(nas.registry.roleOf(nas.identity.peerId)).toBe('admin')
-  for (const wish of [{ role: 'worker' as const }, { role: 'admin' as const }, { forMs: DAY }])
-    await expect(mesh.desk.enrolment.invite({ ttlMs, ...wish })).rejects.toMatchObject({
-      code: 'authority.feature_off',
-      message: expect.stringContaining('nas'),
+test.for([
+  [PROTOCOL_NUMBER - 1, 'enrol.outdated'],
+  [PROTOCOL_NUMBER + 1, 'enrol.mesh_outdated'],
+] as const)(
+  'a machine of protocol %i gets %s if it knows the secret, and the invite stays valid',
+  async ([version, code]) => {
+    const mesh = new Mesh()
+    const { invite } = await mesh.desk.enrolment.invite({ ttlMs })
+    await expect(mesh.join(mesh.desk, withWrongSecret(invite), 'nas', version)).rejects.toMatchObject({
+      code: 'enrol.wrong_proof',
     })
-  await expect(nas.enrolment.invite({ ttlMs })).rejects.toMatchObject({ code: 'enrol.no_root_key' })
-})
-
-test('an invite from before the switch admits a machine of today, and tells one of version 0.1 to update', async () => {
-  const mesh = new Mesh(true)
-  const { invite } = await mesh.desk.enrolment.invite({ ttlMs })
-  mesh.hasOld = false
-  mesh.enableOwnKeys()
-  await expect(mesh.join(mesh.desk, invite, 'old', [])).rejects.toMatchObject({
-    code: 'enrol.outdated',
-    message: expect.stringContaining('own_keys'),
-  })
-  const nas = await mesh.join(mesh.desk, invite, 'nas')
-  expect(nas.identity.credential.issuer).toBe(mesh.desk.identity.peerId)
-})
+    await expect(mesh.join(mesh.desk, invite, 'nas', version)).rejects.toMatchObject({ code })
+    const nas = await mesh.join(mesh.desk, invite, 'nas')
+    expect(nas.identity.credential.issuer).toBe(mesh.desk.identity.peerId)
+  },
+)
 
 test('only the machine that made an invite answers it, so a worker cannot make one for an admin to answer', async () => {
   const mesh = new Mesh()

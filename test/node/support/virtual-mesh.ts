@@ -198,8 +198,6 @@ export interface VirtualNode {
   up: boolean
   life: number
   time: Incarnation
-  /** The file on this machine's disk. */
-  rootKey: SigningKey | undefined
 }
 
 export const TEST_CONFIG = {
@@ -282,14 +280,12 @@ export class VirtualMesh {
       if (at === 0) await stores.log.append(foundation(roster))
       await stores.close()
       const executor = new VirtualExecutor(mesh.time)
-      const rootKey = at === 0 ? mesh.rootKey : undefined
       mesh.nodes.push({
         name,
         peer,
         disk,
         executor,
         gpus: new VirtualGpus(),
-        rootKey,
         events: [],
         up: false,
         life: 0,
@@ -381,10 +377,6 @@ export class VirtualMesh {
         ...this.facts.get(name),
       }),
       orderKeys: standInKeys(entry.peer),
-      keepRootKey: (rootKey) => {
-        entry.rootKey = rootKey
-        return Promise.resolve()
-      },
       fatal: (error) => {
         if (!life.isOver) this.failures.push(error)
       },
@@ -455,9 +447,9 @@ export class VirtualMesh {
     return found
   }
 
-  private identityOf({ peer, name, rootKey }: VirtualNode): Identity {
+  private identityOf({ peer, name }: VirtualNode): Identity {
     const { publicKey: rootPublicKey } = this.rootKey
-    return { peerId: peer, nodeId: name, scopeId: 'scope', rootPublicKey, rootKey } as unknown as Identity
+    return { peerId: peer, nodeId: name, scopeId: 'scope', rootPublicKey } as unknown as Identity
   }
 }
 

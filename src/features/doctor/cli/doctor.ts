@@ -24,9 +24,9 @@ import {
   describeRelayedPairs,
   findRefusedProbe,
   findTailscaleRelay,
+  isKnownToBeCutOff,
   isPeerRunning,
   isThisMachineLaptop,
-  lacksPathTo,
   mayBeOnOtherNetwork,
 } from './path-findings.ts'
 import type { TestResult } from './self-test/index.ts'
@@ -168,8 +168,7 @@ async function examine(
     cli.client.nodes(),
     cli.clientOf(DOCTOR_CALLS).doctor({ node: about }),
     serviceOf(cli),
-    // A node with version 0.1 has no switches.
-    cli.client.switches({}).catch(() => undefined),
+    cli.client.switches({}),
   ])
   const [only] = examined.members
   return {
@@ -177,7 +176,7 @@ async function examine(
     nodes,
     examined,
     service,
-    isMeshOff: switched?.switches.some(({ name, on }) => name === 'mesh' && !on) === true,
+    isMeshOff: switched.switches.some(({ name, on }) => name === 'mesh' && !on),
     about: about === undefined ? undefined : (only?.node ?? status.nodeId),
     user: currentUserName(cli.io),
     nowUnixMs: cli.io.now(),
@@ -251,7 +250,7 @@ function noticesOf(facts: DoctorFacts, findings: readonly Finding[]): readonly s
     ...unchecked,
     ...describeRelayedPairs(facts, (found) => adaptFindingsToMacos(facts, found)),
     ...relayNotices(facts, findings),
-    ...(facts.status.problems ?? []).flatMap(({ code, node, subject }) =>
+    ...facts.status.problems.flatMap(({ code, node, subject }) =>
       code === 'link_downgraded'
         ? `The connection to ${node} takes a slower path than before: ${subject}.`
         : [],
@@ -295,8 +294,8 @@ function uncheckedText(facts: DoctorFacts, findings: readonly Finding[]): readon
   const { examined, nodes } = facts
   const isTravelling = isThisMachineLaptop(facts)
   return examined.members.flatMap((member) => {
-    const { node, isTooOld } = member
-    if (lacksPathTo(facts, node)) return []
+    const { node } = member
+    if (isKnownToBeCutOff(facts, node)) return []
     const view = nodes.find(({ nodeId }) => nodeId === node)
     if (view !== undefined && !isPeerRunning({ view, member })) {
       if (findings.some((one) => one.node === node && /^(node|path|tailscale)\./.test(one.code))) return []
@@ -317,10 +316,6 @@ function uncheckedText(facts: DoctorFacts, findings: readonly Finding[]): readon
     }
     if (view !== undefined && mayBeOnOtherNetwork(facts, { view, member }))
       return [`${node} is running, but cannot be reached from this network, so it was not checked.`]
-    if (!isTooOld) return []
-    const version = view?.version ?? 'of an unknown version'
-    return [
-      `populi ${version} on ${node} is too old to call back, so only the direction from here was checked: update populi on ${node}.`,
-    ]
+    return []
   })
 }

@@ -1,7 +1,6 @@
 /** Turns the facts about a running node and its mesh into findings, the worst first. */
 
 import { DAY_MS } from '../../../base/index.ts'
-import { buildProblemViews, listMeshProblems, type ProblemView } from '../../../node/control/index.ts'
 import type { WakeCheck } from '../../wake/spec.ts'
 import { sleepLockRuleCommand, suspendRuleCommand } from '../polkit-rules.ts'
 import type { MachineDiagnostics } from '../spec.ts'
@@ -37,17 +36,10 @@ export function collectFindings(facts: DoctorFacts): readonly Finding[] {
   ]
 }
 
-/** Nodes before version 0.3 send no list, so today's rules are applied to their views. */
-function readProblems({ status, nodes, nowUnixMs: now }: DoctorFacts): readonly ProblemView[] {
-  if (status.problems !== undefined) return status.problems
-  const machines = nodes.map((node) => ({ ...node, gpus: [] }))
-  return buildProblemViews(listMeshProblems({ now, authority: status.authority, machines, orders: [] }))
-}
-
 /** Renders the node's list of problems. @param found findings that say the same in more detail. */
 function problemFindings(facts: DoctorFacts, found: readonly Finding[]): readonly Finding[] {
   const { status, about } = facts
-  return readProblems(facts).flatMap(
+  return status.problems.flatMap(
     ({ code, node = status.nodeId, other = node, subject, fault, errorLine, remedy }) => {
       const isFound = found.some(
         (one) => (one.code === code && one.node === node) || fault.startsWith(one.message),
@@ -57,7 +49,7 @@ function problemFindings(facts: DoctorFacts, found: readonly Finding[]): readonl
       // The remedy for a link is to run this command, whose probes name the cause. They are also newer than `link_loses_long`.
       if (code.startsWith('link_')) {
         const isExplained = found.some((one) => /^(path|tailscale|wsl)\./.test(one.code))
-        return isExplained || code !== 'link_faulty' || status.problems === undefined
+        return isExplained || code !== 'link_faulty'
           ? []
           : { code, node, message: fault, hint: UNEXPLAINED_LINK }
       }

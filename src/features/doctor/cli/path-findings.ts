@@ -57,9 +57,11 @@ export function describeRelayedPairs(
   })
 }
 
-/** Whether the node has listed a missing path to the peer, so that its silence does not show that it is off. */
-export const lacksPathTo = ({ status }: DoctorFacts, node: string): boolean =>
-  status.problems?.some(({ code, other }) => code === 'net.no_path' && other === node) === true
+/** Whether the node has listed a missing path to the peer, or its other protocol, so that its silence does not show that it is off. */
+export const isKnownToBeCutOff = ({ status }: DoctorFacts, node: string): boolean =>
+  status.problems.some(
+    ({ code, other }) => ['net.no_path', 'net.other_protocol'].includes(code) && other === node,
+  )
 
 /** Whether the peer's node is running. A `suspect` peer counts only if reachable, as an isolated node keeps peers `suspect` for minutes (ADR 0010). */
 export const isPeerRunning = (pair: Pick<MachinePair, 'view' | 'member'>): boolean =>
@@ -136,8 +138,8 @@ export const mayBeOnOtherNetwork = (
   isUnresponsive(member) &&
   !blockedAmong(member.there).some(({ isTailscale }) => isTailscale)
 
-const isUnresponsive = ({ back, isTooOld, there }: MachinePair['member']): boolean =>
-  back === undefined && !isTooOld && !there.some(({ outcome }) => outcome === 'works')
+const isUnresponsive = ({ back, there }: MachinePair['member']): boolean =>
+  back === undefined && !there.some(({ outcome }) => outcome === 'works')
 
 /** Two machines with a connection problem. `there` (to the peer) and `back` (from it) are the first failed probes of a same-network address. */
 interface BlockedPair {
@@ -232,7 +234,11 @@ function notRunningFindings(facts: DoctorFacts, pair: MachinePair): readonly Fin
   const { about, status } = facts
   const { member, view } = pair
   const { node } = member
-  if (view.status === 'legacy' || lacksPathTo(facts, node) || (view.orders.retired && about === undefined))
+  if (
+    view.status === 'legacy' ||
+    isKnownToBeCutOff(facts, node) ||
+    (view.orders.retired && about === undefined)
+  )
     return []
   const isExpected = about === undefined && (view.status === 'left' || view.isLaptop === true)
   const refusing = findRefusedProbe(member)

@@ -36,7 +36,7 @@ export function buildDoctorReport(findings: readonly Finding[], facts: DoctorFac
 
 const OUR_WORDS: ReadonlySet<string> = new Set([
   ...['code', 'reason', 'outcome', 'status', 'state', 'kind', 'role', 'fleetRole', 'authority', 'service'],
-  ...['path', 'downgradedFrom', 'fault', 'disk', 'version', 'features', 'networking', 'unreliableClock'],
+  ...['path', 'downgradedFrom', 'fault', 'disk', 'version', 'networking', 'unreliableClock'],
 ])
 const WORD = /^[\w.+-]{1,48}$/
 const INTERFACE_FIELDS: ReadonlySet<string> = new Set(['name', 'through', 'insteadOf'])

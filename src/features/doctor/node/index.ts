@@ -154,12 +154,10 @@ async function examine(
   { peer, nodeId }: MemberView,
   inDetail: boolean,
 ): Promise<PeerDiagnostics> {
-  const { node } = host
-  const isTooOld = node.features.lacks(peer, 'call_backs')
   const [announced, guessed, answer] = await Promise.all([
     callBacks.tryMember(peer),
     tryGuesses(host, peer),
-    isTooOld ? undefined : callBacks.ask(peer).catch(ignoreCoded),
+    callBacks.ask(peer).catch(ignoreCoded),
   ])
   const there = [...announced, ...guessed].map((trial) => classifyProbe(trial, answer?.macs))
   const back = answer && {
@@ -171,7 +169,7 @@ async function examine(
   const isHealthy =
     back !== undefined && ![...there, ...back.trials].some(({ outcome }) => outcome === 'long_lost')
   const machine = inDetail && isHealthy ? await callBacks.askMachine(peer).catch(ignoreCoded) : undefined
-  return { node: nodeId, there, back, isTooOld, machine, tailnet: inTailnet(host, peer) }
+  return { node: nodeId, there, back, machine, tailnet: inTailnet(host, peer) }
 }
 
 /** Clears `isNear` if an unrelated machine has the probed address, as in another network with the same subnet. @param macs the MAC addresses of the intended machine. */

@@ -60,7 +60,6 @@ export class AbsenceControl {
     const { node, dependents } = this.init
     const { peer, nodeId } = machine
     this.requireAdmin()
-    node.features.refuseIfLacked('fleet', [peer])
     const { state } = this.ownView(machine) ?? (await this.newest(machine)) ?? {}
     if (state === 'away' || state === 'returning') throw new CodedError('absence.under_way', { node: nodeId })
     if (!canSendFleetRequest(this.init, peer)) throw new CodedError('absence.unreachable', { node: nodeId })

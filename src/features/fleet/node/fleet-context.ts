@@ -25,7 +25,7 @@ export interface FleetContext {
 export const REQUEST_TIMEOUT_MS = 5000
 
 export const canSendFleetRequest = ({ node, self }: FleetContext, peer: PeerId): boolean =>
-  peer === self.peer || (node.canReach(peer) && !node.features.lacks(peer, 'fleet'))
+  peer === self.peer || node.canReach(peer)
 
 export const truncateFleetText = (text: string): string =>
   text.slice(0, LIMITS.fleetTextCharsMax).toWellFormed()

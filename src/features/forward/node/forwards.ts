@@ -21,7 +21,6 @@ interface ForwardsInit extends PeerAccessContext, Omit<IncomingPortForwardsInit,
   readonly findTask: (id: TaskId) => ForwardedTask | Promise<ForwardedTask>
   /** Whether the node is known to run a version without forwards. */
   readonly describeMissingPath: (peer: PeerId) => string | undefined
-  readonly isTooOld: (peer: PeerId) => boolean
   /** Ports on which the node listens, apart from those of its forwards. */
   readonly nodePorts: () => readonly number[]
 }

@@ -24,7 +24,6 @@ export function create(host: Host): FeatureParts<typeof FORWARD_CALLS> {
     noSuchNode: (name) => createNoSuchNodeError(name, registry.names()),
     findTask: (id) => node.submitter.get(id) ?? followElsewhere(host, id),
     describeMissingPath: (peer) => node.describeMissingPath(peer),
-    isTooOld: (peer) => node.features.lacks(peer, 'forwards'),
     nodePorts: () => [config.peerPort, config.facadePort, ...urls().flatMap(parseAddressPorts)],
   })
   return {

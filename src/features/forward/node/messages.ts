@@ -17,7 +17,7 @@ const id = z.string().length(STREAM_HEADER_CHARS)
 
 export const OPEN_FORWARD = peerRequest('forward.open', {
   roles: SUBMITTING_ROLES,
-  // `taskId` selects the loopback of a guest's task. Older nodes have only one loopback, and ignore it.
+  // `taskId` selects the loopback of a guest's task.
   input: z.object({
     id,
     port: z.number().int().min(1).max(65_535),

@@ -43,7 +43,6 @@ interface OpenForwardInit extends PeerAccessContext {
   readonly request: ForwardRequest
   readonly target: () => ForwardTarget
   readonly describeMissingPath: (peer: PeerId) => string | undefined
-  readonly isTooOld: (peer: PeerId) => boolean
   readonly report: (notice: ForwardNotice) => Promise<void>
 }
 
@@ -142,11 +141,10 @@ export class OutgoingPortForward {
 
   /** Opens the forward at the other node. */
   private async registerAt(peer: PeerId): Promise<'nothing_listens' | undefined> {
-    const { transport, rpc, request, isTooOld, nameOf } = this.init
+    const { transport, rpc, request } = this.init
     const refusal = this.refusal(peer, false)
     if (refusal !== undefined) throw refusal
     if (!transport.canReach(peer)) throw rpc.buildUnreachableError(peer)
-    if (isTooOld(peer)) throw new CodedError('forward.too_old', { node: nameOf(peer) })
     const { listens } = await rpc.request(
       peer,
       OPEN_FORWARD,

@@ -12,7 +12,7 @@ import type { MeshStats } from './mesh-series.ts'
 
 export function create(host: Host): FeatureParts {
   const { identity, config, audit, node, network, gpus, hooks, core } = host
-  const { rpc, rights, membership, orders, features } = node
+  const { rpc, rights, membership, orders } = node
   const { metricsDcgm: dcgm, metricsHostLabel: hostLabel } = readFeatureSettings(config, METRICS_SETTINGS)
   const handler = new MeshMetrics({
     self: identity,
@@ -25,7 +25,6 @@ export function create(host: Host): FeatureParts {
     problems: async () => (await core.status(0)).problems ?? [],
     members: () => membership.members(),
     adminState: (peer) => orders.adminState(peer),
-    isTooOld: (peer) => features.lacks(peer, 'metrics'),
     stats: () => ({ ...statsOf(node, network), changes: audit.counts }),
   })
   // Single-use tokens for `/metrics` are tracked in the same table as the tokens of legacy clients.

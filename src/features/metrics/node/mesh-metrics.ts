@@ -5,7 +5,7 @@
 
 import { hostname } from 'node:os'
 import { z } from 'zod'
-import { CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
+import { LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
 import { findMatchingName } from '../../../base/values/index.ts'
 import type { MetricsHandler } from '../../../http/index.ts'
 import type { AdminState, MemberView } from '../../../membership/index.ts'
@@ -33,8 +33,6 @@ interface MeshMetricsInit {
   readonly rights: Pick<RoleChecker, 'refusalHere' | 'role'>
   readonly members: () => readonly MemberView[]
   readonly adminState: (peer: PeerId) => AdminState
-  /** Whether the peer's version is too old to serve metrics. */
-  readonly isTooOld: (peer: PeerId) => boolean
   readonly stats: () => MeshStats
   readonly featureFamilies: () => readonly MetricFamily[]
   readonly problems: () => Promise<readonly ProblemView[]>
@@ -56,14 +54,13 @@ export class MeshMetrics implements MetricsHandler {
    */
   async read(name: string | undefined): Promise<string> {
     if (name === undefined) return this.own()
-    const { rpc, members, isTooOld } = this.init
+    const { rpc, members } = this.init
     const all = members()
     const names = all.map(({ nodeId }) => nodeId)
     const meant = findMatchingName(name, names)
     const member = all.find(({ nodeId }) => nodeId === meant)
     if (member === undefined) throw createNoSuchNodeError(name, names)
     if (member.self) return this.own()
-    if (isTooOld(member.peer)) return metricsOfOldNode(member)
     return (await rpc.request(member.peer, READ_METRICS, {}, LIMITS.metricsReadMsMax)).text
   }
 
@@ -99,11 +96,4 @@ export class MeshMetrics implements MetricsHandler {
     }
     return text + formatPrometheusText(buildDcgmMetrics(sample, machine))
   }
-}
-
-/** Builds minimal metrics from the record of a node that is too old to serve them. @throws CodedError `net.peer_unreachable` */
-function metricsOfOldNode({ nodeId, status, record }: MemberView): string {
-  if (status !== 'alive' && status !== 'suspect')
-    throw new CodedError('net.peer_unreachable', { peer: nodeId })
-  return formatPrometheusText([buildNodeInfoFamily({ version: record?.version })], { node: nodeId })
 }

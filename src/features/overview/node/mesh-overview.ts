@@ -4,15 +4,7 @@
  */
 
 import { z } from 'zod'
-import {
-  CodedError,
-  LIMITS,
-  type NodeId,
-  type PeerId,
-  type ProtocolFeature,
-  taskId,
-  unixMs,
-} from '../../../base/index.ts'
+import { CodedError, LIMITS, type NodeId, type PeerId, taskId, unixMs } from '../../../base/index.ts'
 import type { MemberView } from '../../../membership/index.ts'
 import { type CoreClient, type ForecastView, optional } from '../../../node/control/index.ts'
 import { buildMeshGpuViews, type Host } from '../../../node/index.ts'
@@ -26,7 +18,6 @@ import { buildGpuHistory } from './gpu-history.ts'
 import { buildNodeOverviewReport, type ReportWithOutlook } from './own-part.ts'
 import { UsageMeter } from './usage-meter.ts'
 
-const FEATURE: ProtocolFeature = 'overview'
 /** How long a machine's report is cached, so that concurrent viewers share one request. */
 const FRESH_MS = 1000
 /** The overview waits this long for a machine. A later response is used by the next poll. */
@@ -107,10 +98,7 @@ export class MeshOverview {
   private forecastFrom(reports: ReadonlyMap<NodeId, MachineReport>): ForecastView {
     // The tasks of a machine that is away stand in no queue.
     const hidesNothing = ({ part, silence }: MachineReport): boolean =>
-      silence === undefined
-        ? part?.outlook !== undefined ||
-          (part?.moreTasks === 0 && part.tasks.every(({ state }) => state !== 'queued'))
-        : silence === 'away'
+      silence === undefined ? part?.outlook !== undefined : silence === 'away'
     return forecastQueue({
       now: this.init.clock.wall(),
       members: this.init.node.queue.members(),
@@ -123,14 +111,12 @@ export class MeshOverview {
 
   /**
    * Asks the machine where the task was submitted to cancel it. Resolves when that machine has taken the request.
-   * @throws CodedError `task.unknown`, `task.ended`, `task.no_such_node`, `role.not_allowed`, `task.elsewhere`, `net.*`
+   * @throws CodedError `task.unknown`, `task.ended`, `task.no_such_node`, `role.not_allowed`, `net.*`
    */
   async cancel({ taskId: task, node: name }: CancelRequest): Promise<void> {
     const { node } = this.init
     const member = node.membership.members().find(({ nodeId }) => nodeId === name)
     if (member === undefined) throw new CodedError('task.no_such_node', { node: name })
-    if (node.features.lacks(member.peer, FEATURE))
-      throw new CodedError('task.elsewhere', { taskId: task, node: name })
     await node.rpc.request(member.peer, CANCEL_TASK, { task }, REQUEST_TIMEOUT_MS)
   }
 
@@ -235,9 +221,6 @@ export class MeshOverview {
   private silenceOf({ peer, status }: MemberView): MachineReport['silence'] {
     const { node } = this.init
     if ((status !== 'alive' && status !== 'suspect') || !node.canReach(peer)) return 'away'
-    if (node.rights.refusalHere(READ_PART.roles) !== undefined) return 'not_allowed'
-    if (node.features.knows(peer, FEATURE)) return undefined
-    // A machine that has just connected has not announced its version yet.
-    return node.features.lacks(peer, FEATURE) ? 'older_version' : 'away'
+    return node.rights.refusalHere(READ_PART.roles) === undefined ? undefined : 'not_allowed'
   }
 }

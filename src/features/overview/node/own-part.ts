@@ -31,7 +31,7 @@ interface OwnFacts {
   readonly now: UnixMs
 }
 
-/** Nodes before version 0.7 send no outlook. */
+/** A report that is too large has no outlook. */
 export type ReportWithOutlook = NodeOverviewReport & { readonly outlook?: Outlook | undefined }
 
 export function buildNodeOverviewReport(facts: OwnFacts): ReportWithOutlook {

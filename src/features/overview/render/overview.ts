@@ -119,8 +119,7 @@ export function machineStatusLabels(machine: MeshMachineView): readonly Coloured
 function staleness(machine: MeshMachineView): readonly ColouredSpan[] {
   const { from, ageMs = 0, silence } = machine.figures
   if (from === 'told' && ageMs >= METRICS_STALE_MS) return [['yellow', `metrics are ${duration(ageMs)} old`]]
-  if (silence === 'too_many') return [['dim', 'was not asked for its load']]
-  return silence === 'older_version' ? [['dim', 'needs an update to tell its load']] : []
+  return silence === 'too_many' ? [['dim', 'was not asked for its load']] : []
 }
 
 export function describeGpuWork(
@@ -229,7 +228,7 @@ function gpuName(start: string, machines: OverviewView['machines']): string | un
 }
 
 /**
- * Picks the node to send a cancel to: the task's submitter, if remote and online (this also works with version 0.2). `undefined` means
+ * Picks the node to send a cancel to: the task's submitter, if remote and online. `undefined` means
  * the local node, which finds the worker if the submitter is unreachable.
  */
 export const findOnlineRemoteSubmitter = (

@@ -15,7 +15,7 @@ export interface ResourceUsageGauge {
 
 const LOW_FROM_USED = 0.95
 
-/** Builds a machine's CPU, RAM and disk meters. Older versions report no usage, so their gossiped cores and free memory are shown. */
+/** Builds a machine's CPU, RAM and disk meters. Without a report, its gossiped cores and free memory are shown. */
 export function buildUsageMeters({
   usage,
   cores,

@@ -4,7 +4,7 @@ import { CodedError } from '../../../base/index.ts'
 import { ownInterfaces } from '../../../net/interfaces/index.ts'
 import { listSecretFilePaths, loadSecrets } from '../../../node/config/index.ts'
 import { buildProblem } from '../../../node/control/index.ts'
-import { nodeKeyPath, rootKeyPath } from '../../../node/identity/index.ts'
+import { nodeKeyPath } from '../../../node/identity/index.ts'
 import { type FeatureParts, type Host, VERSION } from '../../../node/index.ts'
 import { artifactsFeature } from '../../artifacts/index.ts'
 import { otelFeature } from '../../otel/index.ts'
@@ -39,12 +39,7 @@ async function surroundingsOf(
   { dataDir, config, switches, listening, facadeUrls, use }: Host,
   hasTokens: boolean,
 ): Promise<MachineEvidence> {
-  const files = [
-    nodeKeyPath(dataDir),
-    rootKeyPath(dataDir),
-    config.facade.tls?.key ?? [],
-    listSecretFilePaths(process.env),
-  ]
+  const files = [nodeKeyPath(dataDir), config.facade.tls?.key ?? [], listSecretFilePaths(process.env)]
   const unopened = listening.warnings().filter(({ code }) => code !== 'switch.off' || !switches.isOn('mesh'))
   return {
     version: VERSION,

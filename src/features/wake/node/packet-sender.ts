@@ -1,7 +1,7 @@
 /** Sends a magic packet into a sleeping machine's network, from this node and through a peer in that network. */
 
 import { CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
-import { findNewWorkBlocker, type MemberView, supportsProtocolFeature } from '../../../membership/index.ts'
+import { findNewWorkBlocker, type MemberView } from '../../../membership/index.ts'
 import { buildWakeBroadcasts, subnetContainsHost } from '../core/magic-packet.ts'
 import type { WakeContext } from './context.ts'
 import { SEND_WAKE_PACKET } from './messages.ts'
@@ -71,7 +71,7 @@ export class PacketSender {
     const all = membership
       .members()
       .filter((one) => !one.self && one.peer !== peer && one.status === 'alive')
-      .filter((one) => supportsProtocolFeature(one.record, 'waking') && membership.isReachable(one.peer))
+      .filter((one) => membership.isReachable(one.peer))
     // Try peers with an address in the target's subnet first. The rest follow, because a node that listens only on a VPN may be on that LAN too.
     const isNear = ({ record }: MemberView): boolean =>
       (record?.addresses ?? []).some((address) =>

@@ -197,8 +197,7 @@ export class Waker {
 
   /** Asks `peer` directly whether it is awake, because membership takes several seconds to notice a suspend. */
   private async confirms(peer: PeerId, { sentAt }: Attempt): Promise<boolean> {
-    const { rpc, features } = this.context.node
-    if (features.lacks(peer, 'waking')) return true
+    const { rpc } = this.context.node
     return rpc.request(peer, CONFIRM_AWAKE, { wasPacketSent: sentAt !== undefined }, CONFIRM_TIMEOUT_MS).then(
       () => true,
       () => false,

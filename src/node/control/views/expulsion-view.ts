@@ -72,7 +72,7 @@ export const expulsionSchema = z.lazy(() =>
     confirmed: names,
     /** Machines that are offline or did not answer. They learn of the expulsion when they next connect to a peer. */
     silent: names,
-    /** Machines whose version does not support expulsions. They follow a `retire` order instead. */
+    /** Machines of another protocol. They learn of the expulsion after the upgrade. */
     outdated: names,
     /** The number of the expelled machines' tasks that were running on this machine and are being stopped. */
     tasks: count,

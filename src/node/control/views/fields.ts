@@ -14,7 +14,7 @@ export const list = <Item extends z.ZodType>(item: Item) => z.array(item).readon
 export const absent = <Value extends z.ZodType>(schema: Value) =>
   schema.nullable().transform((value): z.output<Value> | undefined => value ?? undefined)
 
-/** A field that may be `null` or missing altogether, because older nodes do not send it. Both parse to `undefined`. */
+/** A field that may be `null` or missing altogether. Both parse to `undefined`. */
 export const optional = <Value extends z.ZodType>(schema: Value) => absent(schema).optional()
 
 /** Casts a string or number schema to a branded id type without further checks. The node validates ids before it sends them. */

@@ -31,8 +31,7 @@ const gpusWithheld = list(
 )
 export type WithheldGpuView = z.infer<typeof gpusWithheld>[number]
 
-/** Defaults to empty, because a node that still runs an older version sends no labels. */
-const labels = list(text).default([])
+const labels = list(text)
 
 export const authoritySchema = z.lazy(() =>
   z.object({
@@ -76,7 +75,7 @@ export const statusSchema = z.lazy(() =>
     peerId: peerIdField,
     scopeId: scopeIdField,
     version: text,
-    /** The rights of this machine in the mesh. Absent when an older node answers. */
+    /** The rights of this machine in the mesh. Absent if it is not in its own roster. */
     role: optional(z.enum(ROLES)),
     pid: number,
     dataDir: text,
@@ -101,9 +100,9 @@ export const statusSchema = z.lazy(() =>
     /** Nodes whose wall clock differs from this one's by seconds or more. Negative: their clock is behind. */
     clocksApart: list(z.object({ node: nodeIdField, aheadMs: number })).optional(),
     /** Warnings for the owner, in whole sentences that say what to do. */
-    warnings: optional(list(text)),
-    /** All current problems in the mesh, including `warnings`. Nodes before version 0.3 do not send this field. */
-    problems: optional(list(problemSchema)),
+    warnings: list(text),
+    /** All current problems in the mesh, including `warnings`. */
+    problems: list(problemSchema),
   }),
 )
 export type StatusView = z.infer<typeof statusSchema>
@@ -168,13 +167,13 @@ export const nodeSchema = z.object({
   runsNoCommands: optional(z.boolean()),
   /** The machine is expected to suspend and to change networks. */
   isLaptop: optional(z.boolean()),
-  /** The account under which commands run. Absent for older versions. */
+  /** The account under which commands run. Absent until the node's record has arrived. */
   account: optional(text),
   runningTasks: count,
-  /** `cores` and `freeMemoryBytes` are absent in responses from older versions. `freeMemoryBytes` is also absent while the machine is offline. */
+  /** `cores` is absent until the node's record has arrived, and `freeMemoryBytes` also while the machine is offline. */
   cores: optional(count),
   freeMemoryBytes: optional(count),
-  /** The cores that the machine offers to tasks, and how many of them are reserved. Absent for older versions. */
+  /** The cores that the machine offers to tasks, and how many of them are reserved. Absent until its record has arrived. */
   givenCores: optional(number),
   reservedCores: optional(number),
   addresses: list(text),
@@ -188,10 +187,12 @@ export const nodeSchema = z.object({
    */
   disk: optional(z.enum(['older', 'lost', 'doubled'])),
   /**
-   * Features that the answering node supports and the listed node lacks; absent if none. If `isNeeded`, the mesh already uses them, so
-   * the listed node cannot take part until it is updated. Otherwise they stay disabled in the whole mesh.
+   * Present if the listed node speaks another protocol, and is therefore cut off. If `isNeeded`, it is the one to upgrade, and otherwise
+   * the answering node is. `features` is always empty.
    */
-  update: optional(z.object({ isNeeded: z.boolean(), features: list(text) })),
+  update: optional(
+    z.object({ isNeeded: z.boolean(), features: list(text), protocol: count, advice: absent(text) }),
+  ),
   /** The connection from the answering node. Absent for the answering node itself, or if unknown. */
   link: absent(linkSchema),
   orders: nodeOrdersSchema,

@@ -29,7 +29,7 @@ export type OrderView = z.infer<typeof orderSchema>
 
 export const ordersSchema = list(orderSchema)
 
-/** Marks the maintenance of `populi service restart`. Released versions write the same text. */
+/** Marks the maintenance of `populi service restart`. */
 export const RESTART_ORDER_REASON = 'the node restarts when its tasks have ended'
 
 const span = z.int().positive().max(LIMITS.orderSpanMsMax)

@@ -34,7 +34,7 @@ export const switchesSchema = z.lazy(() =>
         machines: list(
           z.object({
             node: text,
-            outcome: z.enum(['obeyed', 'away', 'too_old', 'failed']),
+            outcome: z.enum(['obeyed', 'away', 'failed']),
             error: absent(text),
           }),
         ),

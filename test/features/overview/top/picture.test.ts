@@ -120,7 +120,7 @@ test('200 columns show what 80 leave out', () => {
   expect(narrow).not.toContain('24 GiB')
 })
 
-test('a machine of an older version has the cores and free memory of its record, and a full disk is yellow', () => {
+test('a machine without a report has the cores and free memory of its record, and a full disk is yellow', () => {
   const old = machine('old', { usage: undefined, cores: 4, freeMemoryBytes: 3 * 2 ** 30 })
   const space = { bytes: 1e12, freeBytes: 2e9 }
   const full = machine('full', { usage: { cores: 1, cpuPercent: 0, memory: space, disk: space } })
