@@ -3,7 +3,7 @@
  * starts no nodes. The placement core gets simulated machines, half of them busy, and tasks with different requirements.
  * Most tasks find no place, which is the expensive case, because every node has to be judged for them.
  */
-import { LIMITS, nodeId, type PeerId, taskId } from '../../src/base/index.ts'
+import { nodeId, type PeerId, taskId } from '../../src/base/index.ts'
 import {
   type Candidate,
   type PlacementGpu,
@@ -26,7 +26,7 @@ export async function reportPlacement({ options, say }: Bench): Promise<Report> 
   let placed = 0
   for (let round = -WARM_UP; round < rounds; round += 1) {
     const from = performance.now()
-    const { turns } = placeWaitingTasks(waiting, candidates, POLICY, new Map())
+    const turns = placeWaitingTasks(waiting, candidates, POLICY, new Map())
     if (round >= 0) took.push(performance.now() - from)
     placed = turns.filter(({ choice }) => choice.surface !== 'none').length
   }
@@ -52,11 +52,7 @@ function machine(at: number): Candidate {
     peer: `12D3KooW${String(at).padStart(44, 'x')}` as PeerId,
     nodeId: nodeId(`n${at}`),
     self: at === 0,
-    commandBytesMax: LIMITS.commandBytesMax,
-    hasTerminals: true,
-    takesFiles: true,
     filesFreeBytes: undefined,
-    isOutdated: false,
     isSubmitter: false,
     status: at % 50 === 49 ? 'suspect' : 'alive',
     connected: true,
@@ -67,7 +63,6 @@ function machine(at: number): Candidate {
     surface: at === 0 ? 'local' : at % 3 === 0 ? 'overlay' : 'lan',
     rttMs: at % 90,
     lending: 'normal',
-    reservedFor: undefined,
     machine: { gpus, driver: '550.54.14', cuda: '12.4', cpus: 8, labels: at % 2 === 0 ? ['fast'] : [] },
   }
 }
@@ -101,9 +96,6 @@ function pending(at: number): TaskAwaitingPlacement {
       function: undefined,
       workType: 'inference',
       resources: needs[at % needs.length] ?? {},
-      commandBytes: 100,
-      isForNow: false,
-      hasFiles: false,
       filesBytes: 0,
     },
     priority: 128 + (at % 3),

@@ -4,7 +4,6 @@ import type { Resources } from './resources.ts'
 
 /** The reasons why a machine cannot enforce limits, each with the limits that it affects. */
 const BLOCKERS = {
-  limits_need_update: ['max_memory_mib', 'max_cores'],
   limits_need_cgroup_v2: ['max_memory_mib', 'max_cores'],
   limits_need_service: ['max_memory_mib', 'max_cores'],
   memory_not_delegated: ['max_memory_mib'],
@@ -19,10 +18,10 @@ export const isLimitBlocker = (code: string | undefined): code is LimitBlocker =
 export const hasResourceLimits = ({ max_memory_mib, max_cores }: Resources = {}): boolean =>
   max_memory_mib !== undefined || max_cores !== undefined
 
-/** The reasons why a machine cannot enforce the task's limits. @param blockers as reported by the machine; absent if its version has no limits. */
+/** The reasons why a machine cannot enforce the task's limits. @param blockers as reported by the machine. */
 export function findLimitBlockers(
   resources: Resources = {},
-  blockers: readonly string[] = ['limits_need_update'],
+  blockers: readonly string[] = [],
 ): readonly LimitBlocker[] {
   // For a container task, the container engine enforces the limits. If it cannot, the task fails before it starts.
   if (resources.image !== undefined) return []

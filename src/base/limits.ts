@@ -251,8 +251,6 @@ export const LIMITS = {
   argumentBytesMax: 128 * KiB,
   /** A command with its arguments and variables, as JSON. Linux accepts 2 MiB, but a message between peers (`peerMessageBytesMax`) holds half of that. A larger command is refused with `task.too_large`. */
   commandBytesMax: MiB,
-  /** The largest command for a worker without the feature `large_commands`. Such a worker runs an older version, which reads smaller messages. It is not eligible for a larger command. */
-  commandBytesOldMax: 248 * KiB,
   /** Commands of all tasks that a submitter remembers: 56 commands of maximum size, or thousands of usual ones. `populi tasks` lists them in one answer (`controlAnswerBytesMax`). Above the limit, ended tasks are forgotten early. If that is not enough, new tasks are refused with `task.too_large`. */
   commandsKeptBytesMax: 56 * MiB,
   /** The result of a function, as JSON. A larger one is refused with `function.value_too_large`. */
@@ -267,8 +265,6 @@ export const LIMITS = {
   taskPriorityDefault: 128,
   /** The priority of a task with `--preempt` and without `--priority`. It leaves a margin for one that is more urgent. */
   taskPriorityUrgent: 192,
-  /** How long smaller tasks may overtake a waiting task that does not fit on any node yet. After this time, the node that is closest to fitting is reserved for the waiting task. */
-  passedOverMsMax: 10 * 60_000,
   /** How long the first member of an array with `--share-gpu` runs before others join it, unless it ends earlier. A training has usually made its first step by then. */
   gpuMemoryMeasureMs: 60_000,
   /** What such members are promised beyond the measured GPU memory, because samples miss short peaks. */

@@ -72,8 +72,8 @@ export const REASONS = {
     '`populi nodes --wide` shows the connections; check the network between the two machines',
   ),
   worker_outdated: reason(
-    'the node runs a version of populi that is too old for this mesh',
-    'update populi on that node and start it again',
+    'the node runs a version of populi with another protocol, so it is cut off',
+    '`populi nodes` shows its version; upgrade the machine with the older one, and restart its node',
   ),
   frozen: reason(
     'the node is frozen, so it gets only new work that names it with `--on`',
@@ -111,14 +111,6 @@ export const REASONS = {
     'the node has not reported its hardware and settings yet',
     'wait some seconds; `populi nodes` shows when the node was last seen',
   ),
-  command_too_large: reason(
-    'the node runs an older version of populi, which cannot accept a command of this size',
-    'update populi on that node, or write the arguments to a file there and pass the name of the file',
-  ),
-  terminals_missing: reason(
-    'the node runs an older version of populi, which has no terminals and runs no commands inside a task',
-    'update populi on that node, or use `populi run` without `-t`',
-  ),
   sandbox_missing: reason(
     'the node takes no tasks of guests, because bubblewrap is not installed there',
     'install it on that node, such as with `sudo apt install bubblewrap`',
@@ -126,10 +118,6 @@ export const REASONS = {
   sandbox_refused: reason(
     'the node runs no tasks of guests, because it cannot make a safe sandbox',
     '`populi guests` on that node shows the cause and how to fix it',
-  ),
-  images_missing: reason(
-    'the node runs an older version of populi, which cannot run containers',
-    'update populi on that node',
   ),
   engine_missing: reason(
     'the node has neither podman nor Docker that it may use',
@@ -143,10 +131,6 @@ export const REASONS = {
     'the container engine of the node does not answer',
     'start it; `populi doctor` on that node shows what it has said',
   ),
-  secrets_missing: reason(
-    'the node runs an older version of populi, which would write the secrets of the task to its disk',
-    'update populi on that node',
-  ),
   secrets_stay_home: reason(
     'the node is a rented machine, and the task has secrets',
     'name the node with `--on` to trust it with them',
@@ -154,14 +138,6 @@ export const REASONS = {
   secrets_need_trust: reason(
     'the node has the role worker, and the task has secrets, a private package index, a `.env` file or files that git ignores',
     'name the node with `--on`, or trust it with `populi guests trust NODE`; `--with PATH` gives an ignored file to any worker',
-  ),
-  files_missing: reason(
-    'the node runs an older version of populi, which cannot receive files with commands',
-    'update populi on that node',
-  ),
-  groups_missing: reason(
-    'the node runs an older version of populi, which takes no part in tasks on several machines',
-    'update populi on that node',
   ),
   mount_missing: reason(
     'the node has no way to mount the folder of the task at its own path, or a path outside it',
@@ -190,11 +166,6 @@ export const REASONS = {
   copy_in_use: reason(
     'the task has to wait for the copy of its folder that an editable install or a build folder leads to, because the worker cannot mount its own copy there',
     '`--same-path` names the cause, and `--no-same-path` starts it at once',
-  ),
-  // From a worker of version 0.6.
-  dataset_replaced: reason(
-    'the command has made a folder in the place of a data set, which is not downloaded',
-    '`populi cp ID:FOLDER .` fetches it until the next task; use `--with` instead of `--dataset` for a folder that the command writes',
   ),
   dataset_not_prepared: reason(
     'a task in `--after` has changed a data set of this task only in its own copy, so the command did not start',
@@ -265,10 +236,6 @@ export const REASONS = {
   memory_missing: reason('the node has less memory than the task needs', 'ask for less with `--memory`'),
   cores_taken: reason('the node has too few free cores', 'wait, or ask for fewer with `--cores`'),
   memory_taken: reason('the node has too little free memory', 'wait, or ask for less with `--memory`'),
-  reservations_missing: reason(
-    'the node has a version that cannot reserve cores or memory',
-    'update populi on the node',
-  ),
   option_unmet: reason(
     'the node does not have what an option of the task asks for',
     '`populi run --dry-run` names the option',
@@ -304,10 +271,6 @@ export const REASONS = {
   ),
 
   // Why a node cannot enforce `--max-memory` or `--max-cores`.
-  limits_need_update: reason(
-    'the node runs an older version of populi, which cannot limit memory or cores',
-    'update populi on that node',
-  ),
   limits_need_cgroup_v2: reason(
     'the node cannot limit memory or cores, because its machine does not use version 2 of control groups',
     'boot that machine with the kernel option `systemd.unified_cgroup_hierarchy=1`',
@@ -643,7 +606,7 @@ export const isStepWait = (
 ): reason is 'copy_in_use' | 'database_in_use' | 'dataset_away' =>
   reason === 'copy_in_use' || reason === 'database_in_use' || reason === 'dataset_away'
 
-/** A worker's advice about a command; `undefined` if only a newer version knows its code. @param detail replaces the hint. */
+/** A worker's advice about a command; `undefined` for an unknown code. @param detail replaces the hint. */
 export function formatAdvice(code: string, detail: string | undefined, taskId: string): string | undefined {
   if (!Object.hasOwn(REASONS, code)) return undefined
   const { sentence, hint } = REASONS[code as Reason]

@@ -25,11 +25,11 @@ const texts = z.array(z.string()).readonly()
 const declaredResourcesSchema = z.object({
   /** The number of GPUs reserved for the task. A task that reserves none sees no GPU. */
   gpus: z.number().int().min(0).max(LIMITS.gpuDevicesMax).optional(),
-  /** The GPU vendor. If absent, workers assume `nvidia`, as older versions do. The submitter sets `amd` if the mesh has only AMD GPUs. */
+  /** The GPU vendor. If absent, workers assume `nvidia`. The submitter sets `amd` if the mesh has only AMD GPUs. */
   gpu_kind: z.enum(GPU_KIND_CHOICES).optional(),
   /** Set from `placement.gpuChoice`, and for model servers. Without it, the task gets the fastest GPU that fits. */
   smallest_gpu: z.boolean().optional(),
-  /** Set from the task's packages: only a card that runs one of these builds is given to it. Versions before 0.7 ignore this. */
+  /** Set from the task's packages: only a card that runs one of these builds is given to it. */
   gpu_builds: gpuBuildsSchema.optional(),
   /** Free memory that each GPU of the task must have, in MiB. */
   min_vram_mib: z.number().int().positive().optional(),
@@ -41,9 +41,9 @@ const declaredResourcesSchema = z.object({
   memory_mib: z.int().positive().max(LIMITS.commandMemoryMibMax).optional(),
   /** The task runs only on a node that has all of these labels. */
   labels: z.array(z.string().min(1).max(LIMITS.labelCharsMax)).max(LIMITS.labelsMax).readonly().optional(),
-  /** Named paths that the worker must define in `[paths]`. Only these are expanded in the command. Nodes of version 0.1 report none, so never match. */
+  /** Named paths that the worker must define in `[paths]`. Only these are expanded in the command. */
   paths: z.array(z.string().min(1).max(LIMITS.pathNameCharsMax)).max(LIMITS.pathsMax).readonly().optional(),
-  /** The command runs in a container of this image. Older workers report no container engine, so they get no task with an image. */
+  /** The command runs in a container of this image. */
   image: z.string().regex(IMAGE_NAME_PATTERN).max(LIMITS.imageNameCharsMax).optional(),
   min_driver: version.optional(),
   min_cuda: version.optional(),
@@ -145,8 +145,6 @@ export const taskRequirementsSchema = z.object({
   priority: z.number().int().min(0).max(LIMITS.taskPriorityMax).optional(),
   /** Running tasks with a lower priority and checkpoints are stopped for it. */
   preempts: z.boolean().optional(),
-  /** Set by a keeper for the task of a version before 0.7, whose user has not reckoned with that. */
-  neverPreempted: z.boolean().optional(),
   /** Waiting tasks of different sessions are started round-robin. All tasks without a session count as one session. */
   session: z.string().min(1).max(LIMITS.sessionCharsMax).optional(),
   /** How the task is queued relative to the unfinished tasks of its session. The default is `parallel`. */

@@ -231,8 +231,8 @@ export const nodeRecordSchema = z
     account: z.string().max(LIMITS.idBytesMax).nullish(),
     /** The disk of the node's data directory is full. */
     disk_full: flag,
-    /** One of `silent_tasks`, while other tasks wait for GPUs. Version 0.6 knows only this field. */
-    idle_gpu_task: count,
+    /** Set beside `silent_tasks` while other tasks wait for GPUs. */
+    has_gpu_waiters: flag,
     /** The tasks that neither print nor use their GPUs. */
     silent_tasks: list(z.int().nonnegative(), LIMITS.gpuDevicesMax),
     /** Why the node cannot enforce resource limits; empty when it can. Missing means that its version does not support limits. */

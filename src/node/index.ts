@@ -11,7 +11,6 @@ export { isSleepLockDenied, needsPolkitRule } from './awake/sleep-locks.ts'
 export { ControlServer } from './control/control-server.ts'
 export { type ArchivedFolder, archiveDataDir, readStoppedNodeInfo } from './data-dir/archive.ts'
 export {
-  allowsOtherOsUsers,
   eventsPath,
   initNode,
   joinNode,

@@ -47,7 +47,7 @@ export function isAtTaskLimit(
   { capacity, runningTasks }: Candidate,
 ): boolean {
   const plainMax = LIMITS.workerTasksMax - (isBackground ? LIMITS.foregroundSlots : 0)
-  if (capacity?.isCounted !== true) return runningTasks >= plainMax
+  if (capacity === undefined) return runningTasks >= plainMax
   return resources.cores === undefined
     ? capacity.plainTasks >= plainMax
     : capacity.reservingTasks >= LIMITS.workerReservationsMax
@@ -57,9 +57,7 @@ export function findCapacityShortage(task: PlacementTask, candidate: Candidate):
   const need = reservationOf(task.resources)
   if (need === undefined) return undefined
   const { capacity } = candidate
-  // An array member that only takes the default core (`isFiller`) may run on an older worker without reservations: this node counts the cores itself.
-  const mayBeUncounted = task.isFiller === true && need.memoryMib === 0
-  if (capacity === undefined || !(capacity.isCounted || mayBeUncounted)) return 'reservations_missing'
+  if (capacity === undefined) return need.cores > 0 ? 'cores_missing' : 'memory_missing'
   const missing = findInsufficientResource(need, capacity.total)
   if (missing !== undefined) return `${missing}_missing`
   if (isHeldFor(task, candidate)) return undefined
@@ -71,15 +69,15 @@ export function findCapacityShortage(task: PlacementTask, candidate: Candidate):
 }
 
 /**
- * The resources to count for one task: its reservation divided by `overbooking`. No overbooking on older workers, which would start all
- * array members at once, or where other submitters would have to queue behind them.
+ * The resources to count for one task: its reservation divided by `overbooking`. No overbooking where
+ * other submitters would have to queue behind them.
  */
 function shareOf(
   { overbooking = 1 }: PlacementTask,
   need: ResourceAmount,
   capacity: Capacity,
 ): ResourceAmount {
-  if (overbooking === 1 || !capacity.isCounted || capacity.isContested) return need
+  if (overbooking === 1 || capacity.isContested) return need
   return { cores: need.cores / overbooking, memoryMib: need.memoryMib / overbooking }
 }
 
@@ -127,9 +125,7 @@ export function describeLargestMachine(
 ): string | undefined {
   const need = reservationOf(task.resources)
   const asked = candidates.filter(({ nodeId }) => nodeId === (task.on ?? nodeId))
-  const totals = asked.flatMap(({ nodeId, capacity }) =>
-    capacity?.isCounted ? { nodeId, ...capacity.total } : [],
-  )
+  const totals = asked.flatMap(({ nodeId, capacity }) => (capacity ? { nodeId, ...capacity.total } : []))
   const lacks = totals.map((total) => need && findInsufficientResource(need, total))
   if (need === undefined || totals.length === 0 || lacks.includes(undefined)) return undefined
   const part = lacks.includes('memory') ? 'memoryMib' : 'cores'

@@ -45,17 +45,11 @@ export function describeRequiredChanges(
 /** Maps rejection reasons to messages that compare this task's requirements with the machine. */
 function taskConditions(task: PlacementTask, candidate: Candidate): Partial<Record<Reason, string>> {
   const { resources } = task
-  const { nodeId: node, machine, reservedFor, sleep } = candidate
+  const { nodeId: node, machine, sleep } = candidate
   const { gpus = [], driver, cuda, labels = [] } = machine ?? {}
   const { gpus: count = 0, min_vram_mib: vram = 0 } = resources
   const accepted = filterAcceptedGpus(resources, gpus)
-  const largest = Math.max(
-    0,
-    ...accepted.map((one) => (one.speed === undefined ? readUsableMib(one) : one.memoryMib)),
-  )
-  const reserve = accepted.some(({ memoryMib }) => memoryMib > largest)
-    ? ` beside its driver's reserve, so \`--min-vram ${largest}MiB\` is the most`
-    : ''
+  const largest = Math.max(0, ...accepted.map((one) => one.memoryMib))
   const size = gib(vram) === gib(largest) ? (mib: number) => `${mib} MiB` : gib
   const kinds = [...Map.groupBy(gpus, readGpuKind)].map(
     ([kind, { length }]) => `${length} of \`--gpu-kind ${kind}\``,
@@ -69,6 +63,7 @@ function taskConditions(task: PlacementTask, candidate: Candidate): Partial<Reco
   const missing = findMissingLabels(labels, resources.labels).map((label) => `\`${label}\``)
   const unnamed = resources.paths?.filter((name) => !machine?.paths?.includes(name)) ?? []
   return {
+    ...(candidate.otherProtocol && { worker_outdated: candidate.otherProtocol }),
     ...(candidate.missingPath && { worker_not_connected: candidate.missingPath }),
     ...(candidate.isRemoteOff === true && {
       worker_refuses_remote: `remote work must be switched on at ${node}; \`populi switch\` there says why it is off`,
@@ -93,12 +88,9 @@ function taskConditions(task: PlacementTask, candidate: Candidate): Partial<Reco
     gpu_kind_missing: `the task needs ${counted(count, 'GPU')} of ${wanted}, but ${node} has ${kinds.join(' and ')}`,
     gpu_model_missing: `the task needs ${counted(count, 'GPU')} with ${filters.join(' and ')}, but ${node} has ${gpus.map(describeModel).join(', ')}`,
     gpu_build_missing: `${resources.gpu_builds?.name} has builds for CUDA ${resources.gpu_builds?.builds.map((one) => one.cuda).join(', ')}, and none fits the ${gpus.map(describeModel).join(', ')} of ${node} with its driver ${driver} (CUDA ${cuda})`,
-    gpu_too_small: `the task needs ${counted(count, 'GPU')} with ${size(vram)}, but the largest ${filters.length > 0 ? 'such one ' : ''}of ${node} has ${size(largest)}${reserve}`,
+    gpu_too_small: `the task needs ${counted(count, 'GPU')} with ${size(vram)}, but the largest ${filters.length > 0 ? 'such one ' : ''}of ${node} has ${size(largest)}`,
     gpu_not_linked: `the task needs ${counted(count, 'GPU')} joined by NVLink, but ${node} has fewer`,
-    reserved_for_earlier:
-      reservedFor === undefined
-        ? `the task for which ${node} holds its free GPUs must start first`
-        : `task ${reservedFor} must run first, because ${node} is reserved for it`,
+    reserved_for_earlier: `the task for which ${node} holds its free GPUs must start first`,
   }
 }
 
@@ -134,12 +126,6 @@ const generalConditions = (node: string): Partial<Record<Reason, string>> => ({
   sandbox_missing: `${node} needs bubblewrap for the tasks of guests, such as with \`sudo apt install bubblewrap\` there`,
   sandbox_refused: `the sandbox must work on ${node} for the tasks of guests; \`populi guests\` there says why it does not`,
   worker_unknown: `${node} must report its hardware`,
-  reservations_missing: `populi must be updated on ${node}`,
-  groups_missing: `populi must be updated on ${node}`,
-  worker_outdated: `populi must be updated on ${node}`,
-  terminals_missing: `populi must be updated on ${node}`,
-  command_too_large: `populi must be updated on ${node}`,
-  limits_need_update: `populi must be updated on ${node}`,
   limits_need_cgroup_v2: `${node} must boot with the kernel option \`systemd.unified_cgroup_hierarchy=1\``,
   limits_need_service: `${node} must run as a service that can enforce limits, with \`populi service install\` there`,
   memory_not_delegated: `${node} must get the memory controller (${REASONS.memory_not_delegated.hint})`,

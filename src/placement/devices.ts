@@ -27,7 +27,7 @@ export interface PlacementGpu {
   readonly computeCapability?: string | undefined
   /** The newest version of CUDA that its driver knows. */
   readonly cuda?: string | undefined
-  /** Absent at a node before version 0.6, which gives out its smallest GPU and knows no nominal size. */
+  /** The estimate of its node. Without one, `guessGpuSpeed` goes by the name. */
   readonly speed?: number | undefined
   /** `freeMib` of the empty GPU, if its driver keeps a known part for itself. */
   readonly usableMib?: number | undefined
@@ -62,17 +62,13 @@ const NOMINAL_STEP_MIB = 512
 const EMPTY_PART = 0.85
 
 export const isLargeEnough = (device: PlacementGpu, { min_vram_mib: vram = 0 }: Resources): boolean =>
-  vram <=
-  (device.speed === undefined
-    ? readUsableMib(device)
-    : Math.ceil(device.memoryMib / NOMINAL_STEP_MIB) * NOMINAL_STEP_MIB)
+  vram <= Math.ceil(device.memoryMib / NOMINAL_STEP_MIB) * NOMINAL_STEP_MIB
 
 /** A task that asks for all that a card has means an empty card of that size. */
 function hasFreeMemory(device: PlacementGpu, resources: Resources): boolean {
   const { min_vram_mib: vram = 0 } = resources
   if (device.freeMib >= vram) return true
-  const meansSize =
-    device.speed !== undefined && vram >= readUsableMib(device) && isLargeEnough(device, resources)
+  const meansSize = vram >= readUsableMib(device) && isLargeEnough(device, resources)
   return meansSize && device.state !== 'shared' && device.freeMib >= EMPTY_PART * device.memoryMib
 }
 
@@ -123,10 +119,9 @@ export function chooseGpusForTask(resources: Resources, gpus: readonly Placement
   const sets = linkedSets(usable, resources)
     .filter((set) => set.length >= count)
     .sort((one, other) => one.length - other.length)
-  const devices =
-    resources.smallest_gpu || usable[0]?.speed === undefined
-      ? sets[0]?.toSorted(compareDevices).slice(0, count)
-      : chooseFastest(sets, count)
+  const devices = resources.smallest_gpu
+    ? sets[0]?.toSorted(compareDevices).slice(0, count)
+    : chooseFastest(sets, count)
   return devices && { devices, left: usable.length - count }
 }
 

@@ -25,7 +25,7 @@ export function findPlacementBlockers(
   if (task.on !== undefined && candidate.nodeId !== task.on) found.push('not_requested_node')
   // Further objections are irrelevant for a node that cannot run commands.
   if (candidate.runsNoCommands) return [...found, 'worker_runs_no_commands']
-  if (task.group !== undefined) objectToGroupRank(found, task.group.on, candidate)
+  if (task.group?.on?.includes(candidate.nodeId) === false) found.push('not_requested_node')
   if (policy.exclude.has(candidate.peer)) found.push('worker_tried_before')
   if (candidate.barredBy !== undefined) found.push(candidate.barredBy)
   const isNamed = (task.on ?? task.group?.on) !== undefined
@@ -42,11 +42,7 @@ export function findPlacementBlockers(
   if (!candidate.self) {
     // A function call needs no sandbox, because the worker's owner registered its code.
     if (candidate.noSandbox !== undefined && task.function === undefined) found.push(candidate.noSandbox)
-    if (task.commandBytes > candidate.commandBytesMax) found.push('command_too_large')
-    if (task.isForNow && candidate.machine !== undefined && !candidate.hasTerminals)
-      found.push('terminals_missing')
-    if (task.hasFiles && candidate.machine !== undefined && !candidate.takesFiles) found.push('files_missing')
-    if (task.hasSecrets === true) objectToSecrets(found, candidate, isNamed)
+    if (task.hasSecrets === true && candidate.surface === 'cloud' && !isNamed) found.push('secrets_stay_home')
     const isChosen = isNamed && !task.isOnImplied && !task.trustedOnly
     if (task.privateInputs && !isChosen && isUntrustedWorker(task, candidate))
       found.push('secrets_need_trust')
@@ -70,16 +66,6 @@ const isUntrustedWorker = (
   { hasWorkerRole, peer, isTrusted }: Candidate,
 ): boolean => hasWorkerRole === true && !(trustedWorkers?.includes(peer) ?? isTrusted)
 
-function objectToSecrets(found: Reason[], candidate: Candidate, isNamed: boolean): void {
-  if (candidate.machine !== undefined && candidate.takesSecrets !== true) found.push('secrets_missing')
-  if (candidate.surface === 'cloud' && !isNamed) found.push('secrets_stay_home')
-}
-
-function objectToGroupRank(found: Reason[], on: readonly string[] | undefined, candidate: Candidate): void {
-  if (on?.includes(candidate.nodeId) === false) found.push('not_requested_node')
-  if (candidate.machine !== undefined && candidate.joinsGroups !== true) found.push('groups_missing')
-}
-
 /** Checks the settings of this node, and whether this kind of work may use the connection. */
 function objectToRemoteWork(
   found: Reason[],
@@ -100,14 +86,14 @@ function objectToRemoteWork(
 
 function objectToWorker(
   found: Reason[],
-  { status, connected, isOutdated, sleep, missingPath }: Candidate,
+  { status, connected, otherProtocol, sleep, missingPath }: Candidate,
 ): void {
+  if (otherProtocol !== undefined) return void found.push('worker_outdated')
   const isWakeable = sleep !== undefined && sleep.state !== 'not_woken'
   if (sleep !== undefined) found.push(isWakeable ? 'worker_asleep' : 'worker_not_woken')
   else if (status !== 'alive' && missingPath === undefined)
     found.push(status === 'suspect' ? 'worker_suspect' : 'worker_not_alive')
   if (!connected && !isWakeable) found.push('worker_not_connected')
-  if (isOutdated) found.push('worker_outdated')
 }
 
 const refusesOthers = ({ machine, remoteExecute, isSubmitter }: Candidate): boolean =>
@@ -121,14 +107,12 @@ function objectToMachine(
 ): void {
   const { gpus, driver, cuda, cpus = 0, labels, paths, engine, isEngineDown } = machine
   const { id, function: called, resources } = task
-  const { functions, reservedFor } = candidate
-  if (called !== undefined && !functions.includes(called)) found.push('function_not_registered')
+  if (called !== undefined && !candidate.functions.includes(called)) found.push('function_not_registered')
   if (isAtTaskLimit(task, candidate)) found.push('worker_full')
   const lack = cpus < (resources.cpus ?? 0) ? 'cores_missing' : findCapacityShortage(task, candidate)
   if (lack !== undefined) found.push(lack)
   if (findMissingLabels(labels, resources.labels).length > 0) found.push('label_missing')
-  if (resources.image !== undefined && engine === undefined)
-    found.push(candidate.knowsImages === true ? 'engine_missing' : 'images_missing')
+  if (resources.image !== undefined && engine === undefined) found.push('engine_missing')
   if (resources.image !== undefined && isEngineDown === true) found.push('engine_down')
   if (hasResourceLimits(resources)) found.push(...findLimitBlockers(resources, machine.limitBlockers))
   if (resources.paths?.some((name) => !paths?.includes(name))) found.push('path_missing')
@@ -141,7 +125,6 @@ function objectToMachine(
     return void found.push(problem)
   if (!isVersionAtLeast(driver, resources.min_driver)) found.push('driver_too_old')
   if (!isVersionAtLeast(cuda, resources.min_cuda)) found.push('cuda_too_old')
-  if (reservedFor !== undefined && reservedFor !== id) found.push('reserved_for_earlier')
   const open = listGpusFor(task, candidate)
   if (open !== gpus && findGpuBlockers(resources, open).length === 0) return
   const blockers = findGpuBlockers(resources, gpus)

@@ -30,7 +30,7 @@ export function avoidLocalNodeIfPossible(
   return hasOther ? { ...policy, sparesHome: true } : policy
 }
 
-export const reservesWithoutGpus = ({ resources, group }: PlacementTask): boolean =>
+const reservesWithoutGpus = ({ resources, group }: PlacementTask): boolean =>
   group === undefined && (resources.gpus ?? 0) === 0 && reservationOf(resources) !== undefined
 
 /** Counts the cores, busy or not, of all machines that are eligible to run the task. */
@@ -59,10 +59,11 @@ export function findWorkersToQueueAt(
   const policy = avoidLocalNodeIfPossible(task, candidates, given)
   const isSmallest = task.isFiller === true && task.resources.memory_mib === undefined
   return candidates.flatMap((one) => {
-    const { isCounted = false, isContested, shortage } = one.capacity ?? {}
+    const { capacity } = one
     // Its place in the queue for GPUs covers the cores too.
     if (task.resources.gpus && one.gpuLine) return []
-    if (!isCounted || (isSmallest && !isContested && shortage === undefined)) return []
+    if (capacity === undefined || (isSmallest && !capacity.isContested && capacity.shortage === undefined))
+      return []
     return findPlacementBlockers(task, one, policy).every(isReservationShortage) ? one.peer : []
   })
 }

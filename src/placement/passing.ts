@@ -26,6 +26,7 @@ const TRANSIENT_REASONS: ReadonlySet<Reason> = new Set<Reason>([
   'worker_asleep',
   'worker_not_woken',
   'worker_not_connected',
+  'worker_outdated',
   'worker_unknown',
   'worker_full',
   'cores_taken',

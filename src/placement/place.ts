@@ -61,14 +61,14 @@ export function choosePlacement(
     const { surface, peer, nodeId } = best.candidate
     return { surface, peer, nodeId, reason: whyChosen(task, best.candidate, candidates, policy) }
   }
-  const missingPath = nearest?.against.includes('worker_not_connected') && nearest.candidate.missingPath
+  const detail = nearest && describeOutOfReach(nearest)
   return {
     surface: 'none',
     reason: nearest?.against[0] ?? whyNever(task, candidates, policy),
     nearest: nearest && {
       nodeId: nearest.candidate.nodeId,
       reasons: nearest.against,
-      ...(missingPath && { missingPath }),
+      ...(detail && { detail }),
     },
   }
 }
@@ -148,6 +148,9 @@ interface BlockedCandidate {
   readonly candidate: Candidate
   readonly against: readonly Reason[]
 }
+
+const describeOutOfReach = ({ candidate, against }: BlockedCandidate): string | undefined =>
+  candidate.otherProtocol ?? (against.includes('worker_not_connected') ? candidate.missingPath : undefined)
 
 /** Sorts blocked nodes by how close they are to being eligible: fewest objections first, then by name. */
 function compareDistance(one: BlockedCandidate, other: BlockedCandidate): number {

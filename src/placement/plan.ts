@@ -32,10 +32,6 @@ export interface PlacementTask {
   readonly isBackground?: boolean | undefined
   /** How many short array members may be offered per reserved core. The extra ones queue at the worker. */
   readonly overbooking?: number | undefined
-  /** Size of the command as JSON; 0 for a function call, whose size every node accepts. */
-  readonly commandBytes: number
-  /** Whether the command gets a terminal, or runs inside another task. */
-  readonly isForNow: boolean
   /** True if a staged rollout of remote execution is in progress and does not include this task yet. */
   readonly isOutsideCanary?: boolean
   /** The task may restart on another machine when its worker is lost. `unless-bound`: not if the attempt is bound (`task/binding.ts`). */
@@ -60,8 +56,6 @@ export interface PlacementTask {
   readonly adminsOnly?: boolean | undefined
   /** Naming a worker does not give it the private inputs. */
   readonly trustedOnly?: boolean | undefined
-  /** A folder is uploaded with the command. */
-  readonly hasFiles: boolean
   /** The size of the uploaded folder; 0 when it is not known. */
   readonly filesBytes: number
 }
@@ -91,8 +85,6 @@ export interface MachineCapabilities {
 
 /** The cores and memory of a machine. */
 export interface Capacity {
-  /** Whether the worker tracks reservations of cores and memory itself. Older versions report only their core count. */
-  readonly isCounted: boolean
   readonly total: ResourceAmount
   /** Cores and memory used without a reservation, mostly by the owner's programs. Only the memory is subtracted from what tasks can reserve. */
   readonly otherUse: ResourceAmount
@@ -142,8 +134,8 @@ export interface Candidate {
   readonly barredBy: 'quarantined' | 'retired' | 'maintenance' | undefined
   /** If set, the node runs other machines' tasks only when they request it by name. The value is the reason. */
   readonly onlyByName?: 'frozen' | 'workstation' | undefined
-  /** Whether the node's version is too old for the mesh, so that it gets no leases. */
-  readonly isOutdated: boolean
+  /** Says that the node speaks another protocol, with its version and the upgrade step. It counts as a machine that is off. */
+  readonly otherProtocol?: string | undefined
   /** The node's role lets it submit commands but not run them. */
   readonly isSubmitter: boolean
   /** The node's role lets it run commands but not submit them. */
@@ -161,20 +153,10 @@ export interface Candidate {
   /** Remote work is switched off on the node, which `populi lend` does not change. */
   readonly isRemoteOff?: boolean
   readonly runningTasks: number
-  /** The size of the largest command that the node accepts. */
-  readonly commandBytesMax: number
-  /** Whether the node can run a command in a pseudo-terminal. */
-  readonly hasTerminals: boolean
-  /** Whether the node supports group tasks, which run on several machines at once. */
-  readonly joinsGroups?: boolean
   /** True if the node's clock is unreliable, so it may keep using a lease that other nodes consider expired. */
   readonly hasUnreliableClock?: boolean
   /** True if the node refuses bound tasks and always requires a lease (its setting `lease.bind` is off). */
   readonly needsLeases?: boolean
-  readonly knowsImages?: boolean
-  readonly takesSecrets?: boolean
-  /** Whether the node accepts files with commands. */
-  readonly takesFiles: boolean
   /** Free disk space for task files, from the node's record; `undefined` if not reported. */
   readonly filesFreeBytes: number | undefined
   /** Functions that the node offers, according to its record. */
@@ -188,11 +170,9 @@ export interface Candidate {
   readonly rttMs: number | undefined
   /** Whether the node's owner wants it used before or after other machines (its setting `remote.lending`). */
   readonly lending: 'first' | 'normal' | 'last'
-  /** Absent for a worker without GPUs, or before version 0.6. */
+  /** Absent for a worker without GPUs, or one that sleeps. */
   readonly gpuLine?: GpuLine | undefined
-  /** The waiting task for which a node without `gpuLine` is reserved. */
-  readonly reservedFor: TaskId | undefined
-  /** The node's total, used and reserved cores and memory. `undefined` while its core count is unknown. */
+  /** The node's total, used and reserved cores and memory. `undefined` until it has reported them. */
   readonly capacity?: Capacity | undefined
   /** The candidate's GPU kinds as known before the placing node restarted. Used while `machine` is unknown. */
   readonly lastGpuKinds?: readonly GpuKind[] | undefined
@@ -262,9 +242,9 @@ export type PlacementChoice =
   | {
       readonly surface: 'none'
       readonly reason: Reason
-      /** The node closest to eligible among those with only transient objections. If set, the task can wait. */
+      /** The node closest to eligible among those with only transient objections. If set, the task can wait. `detail` says why it is out of reach. */
       readonly nearest:
-        | { readonly nodeId: NodeId; readonly reasons: readonly Reason[]; readonly missingPath?: string }
+        | { readonly nodeId: NodeId; readonly reasons: readonly Reason[]; readonly detail?: string }
         | undefined
       /** For a task that needs several machines, the machines that it waits for. */
       readonly group?: Machines

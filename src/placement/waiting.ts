@@ -6,13 +6,12 @@
  * session, the oldest task comes first. Deficit round robin was rejected, because its credits depend on past use, which people do not see.
  *
  * A task that fits on no node is skipped, so that no GPU stays idle for it. The queue at each worker keeps smaller tasks from overtaking it for ever
- * (`node/worker/reservation-queue.ts`). A worker before version 0.6 has none for GPUs, and is reserved for the task after `LIMITS.passedOverMsMax`.
+ * (`node/worker/reservation-queue.ts`).
  */
 
-import { LIMITS, type PeerId, type Resources, type TaskId } from '../base/index.ts'
+import type { PeerId, Resources } from '../base/index.ts'
 import { listGpusFor, withReservation } from './capacity.ts'
 import { chooseGpusForTask, withGpusTaken } from './devices.ts'
-import { reservesWithoutGpus } from './filling.ts'
 import { choosePlacement } from './place.ts'
 import type { Candidate, PlacementChoice, PlacementPolicy, PlacementTask } from './plan.ts'
 
@@ -44,7 +43,7 @@ export function placeWaitingTasks(
   candidates: readonly Candidate[],
   policy: Omit<PlacementPolicy, 'exclude'>,
   shares: ReadonlyMap<string, SessionShare>,
-): { readonly turns: readonly PlacementTurn[]; readonly reserved: ReadonlyMap<PeerId, TaskId> } {
+): readonly PlacementTurn[] {
   const nodes = [...candidates]
   const currentShares = new Map(shares)
   let turn = Math.max(0, ...Array.from(shares.values(), ({ lastTurn }) => lastTurn))
@@ -53,46 +52,23 @@ export function placeWaitingTasks(
   const queue = waiting.toSorted(nextLast)
   const hasSessions = waiting.some(({ session }) => session !== waiting[0]?.session)
   const turns: PlacementTurn[] = []
-  const reserved = new Map<PeerId, TaskId>()
   for (let next = queue.pop(); next !== undefined; next = queue.pop()) {
-    const { task, session, exclude, waitedMs } = next
+    const { task, session, exclude } = next
     const choice = choosePlacement(task, nodes, { ...policy, exclude })
     turns.push({ waiting: next, choice })
-    if (choice.surface !== 'none') {
-      const { atWork } = currentShares.get(session) ?? NO_SHARE
-      currentShares.set(session, {
-        atWork: atWork + fairShareWeightOf(task.resources) * (task.group?.size ?? 1),
-        lastTurn: ++turn,
-      })
-      // Only a placement changes the order of the sessions.
-      if (hasSessions) queue.sort(nextLast)
-    }
-    for (const [at, node] of nodesOf(choice, nodes)) {
-      if (choice.surface !== 'none') nodes[at] = withTaskPlaced(node, task)
-      else if (
-        waitedMs >= LIMITS.passedOverMsMax &&
-        !reserved.has(node.peer) &&
-        !node.gpuLine &&
-        !reservesWithoutGpus(task)
-      ) {
-        reserved.set(node.peer, task.id)
-        nodes[at] = { ...node, reservedFor: task.id }
-      }
-    }
+    if (choice.surface === 'none') continue
+    const { atWork } = currentShares.get(session) ?? NO_SHARE
+    currentShares.set(session, {
+      atWork: atWork + fairShareWeightOf(task.resources) * (task.group?.size ?? 1),
+      lastTurn: ++turn,
+    })
+    // Only a placement changes the order of the sessions.
+    if (hasSessions) queue.sort(nextLast)
+    const chosen = choice.group ?? [choice]
+    for (const [at, node] of nodes.entries())
+      if (chosen.some(({ nodeId }) => nodeId === node.nodeId)) nodes[at] = withTaskPlaced(node, task)
   }
-  return { turns, reserved }
-}
-
-/** Returns the nodes that a task was placed on or waits for, each with its index in `nodes`. */
-function nodesOf(
-  choice: PlacementChoice,
-  nodes: readonly Candidate[],
-): readonly (readonly [number, Candidate])[] {
-  return (choice.group ?? [choice.surface === 'none' ? choice.nearest : choice]).flatMap((named) => {
-    const at = nodes.findIndex(({ nodeId }) => nodeId === named?.nodeId)
-    const node = nodes[at]
-    return node === undefined ? [] : [[at, node] as const]
-  })
+  return turns
 }
 
 /** How much a task adds to the share of its session. */

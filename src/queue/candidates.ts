@@ -19,7 +19,7 @@ const toTaskId = (id: number): TaskId => String(id) as TaskId
 /** All nodes with their reservations. @param except a task to treat as not yet placed. */
 export function listCandidates(view: QueueView, except?: TaskId): readonly Candidate[] {
   const nodes = view.members.map(({ capacity, ...node }) => {
-    const { shortage, line, reservedFor } = readWorker(view.state, node.peer)
+    const { shortage, line } = readWorker(view.state, node.peer)
     const refusal = isInForce(view, node.peer, shortage) ? shortage?.reason : undefined
     const recorded = node.sleep === undefined ? view.findNodeRecord(node.peer)?.gpus_held : undefined
     // A refusal shows that the record is out of date.
@@ -29,7 +29,6 @@ export function listCandidates(view: QueueView, except?: TaskId): readonly Candi
     return {
       ...node,
       gpuLine: recorded && held ? describeGpuLine(line?.answer ?? NO_ANSWER, held) : undefined,
-      reservedFor,
       capacity: capacity && { ...capacity, ...updates },
     }
   })
@@ -77,8 +76,8 @@ function applyOwnPlacements(
   return Array.from(nodes.values(), (node) => {
     const capacity = capacities.get(node.peer)
     if (capacity === undefined) return node
-    // Take the maximum, not the sum: the worker's reported count may already include this node's tasks. Older workers also count array members in it.
-    const recorded = (node.capacity?.plainTasks ?? 0) - (capacity.isCounted ? 0 : capacity.reservingTasks)
+    // Take the maximum, not the sum: the worker's reported count may already include this node's tasks.
+    const recorded = node.capacity?.plainTasks ?? 0
     return { ...node, capacity: { ...capacity, plainTasks: Math.max(capacity.plainTasks, recorded) } }
   })
 }

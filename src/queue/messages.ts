@@ -14,9 +14,9 @@ const claimSchema = z.object({
   taskId: taskNumber,
   need: z.object({ cores: z.number().nonnegative(), memoryMib: z.number().nonnegative() }),
   priority: z.int().min(0).max(LIMITS.taskPriorityMax),
-  /** It has replaced a waiting task, and so queues before the later claims of its submitter. Workers before version 0.6 ignore this. */
+  /** It has replaced a waiting task, and so queues before the later claims of its submitter. */
   isSuccessor: z.boolean().optional(),
-  /** See `GpuRequest`. Only for a worker whose record has `gpus_held`. */
+  /** See `GpuRequest`. */
   gpus: z
     .object({
       resources: resourcesSchema,
@@ -24,7 +24,7 @@ const claimSchema = z.object({
       usedElsewhere: z.int().nonnegative(),
       drainsElsewhere: z.boolean(),
       isPreparing: z.boolean(),
-      /** The rest is ignored before version 0.7. The time limit is sent once the task is prepared there. */
+      /** The time limit is sent once the task is prepared there. */
       timeoutMs: z.number().positive().optional(),
       graceMs: z.number().nonnegative().optional(),
       preemption: z.enum(['wanted', 'ordered']).optional(),
@@ -43,7 +43,7 @@ const preemptionOfferSchema = z.object({
 })
 export type PreemptionOffer = z.output<typeof preemptionOfferSchema>
 
-const answerSchema = z.object({
+export const claimAnswerSchema = z.object({
   /** The tasks that can start. */
   ready: taskNumbers,
   /** The GPUs that are held back for each task. One that is not ready waits for more. */
@@ -58,27 +58,23 @@ const answerSchema = z.object({
   /** The tasks that wait for GPUs, in their order: the ids of the asker's, and the shares of the others. A guest gets empty shares. */
   order: z.array(z.union([taskNumber, shareSchema])).max(LIMITS.listedClaimsMax),
 })
-export type ClaimAnswer = z.output<typeof answerSchema>
+export type ClaimAnswer = z.output<typeof claimAnswerSchema>
 export const NO_ANSWER: ClaimAnswer = { ready: [], held: [], order: [] }
 
-export const claimRequestSchema = answerSchema.partial().extend({
+export const claimRequestSchema = claimAnswerSchema.extend({
   claims: z.array(claimSchema).max(ALL_CLAIMS_MAX),
-  ready: taskNumbers,
 })
 export type ClaimRequest = z.output<typeof claimRequestSchema>
-
-/** Nodes before version 0.6 know no `held`, and their answer is `ready` alone. */
-export const claimReplySchema = z.union([taskNumbers, answerSchema])
 
 /** The order counts only beside other submitters, since each knows that of its own tasks. A loss grows all the time, so its size is left out. */
 export const fingerprintAnswer = ({
   ready,
-  held = [],
+  held,
   rivalPriority,
-  order = [],
+  order,
   open,
   preemptions,
-}: Omit<ClaimRequest, 'claims'>): string =>
+}: ClaimAnswer): string =>
   `${ready} ${open} ${rivalPriority} ${held.map(({ taskId, uuids }) => `${taskId}:${uuids}`)} ${rivalPriority === undefined ? '' : order} ${preemptions?.map(({ taskId, stops, lossMs }) => `${taskId}:${stops}:${lossMs !== undefined}`)}`
 
 export const preparationRequestSchema = z.object({

@@ -17,7 +17,6 @@ import {
   type PrivateFiles,
   readAttemptResources,
   readGroupRankInfo,
-  serializedWorkBytes,
   type TaskRecord,
   uploadedFolderOf,
 } from '../task/index.ts'
@@ -79,12 +78,9 @@ export function buildPlacementTask(about: PlacementFields): PlacementTask {
     ...(demand.trustedOnly && { trustedOnly: true }),
     ...(demand.adminsOnly && { adminsOnly: true }),
     resources,
-    commandBytes: 'command' in work ? serializedWorkBytes(work) : 0,
-    isForNow: isInteractiveOrNested(work),
     moves: movesOf(about),
     ...(hasSecrets(work) && { hasSecrets: true }),
     ...(privateInputs.length > 0 && { privateInputs, trustedWorkers: demand.trustedWorkers }),
-    hasFiles: uploadedFolderOf(work) !== undefined,
     filesBytes: uploadedFolderOf(work)?.bytes ?? 0,
   }
 }

@@ -5,7 +5,7 @@
  * announces, such as the end of a maintenance, are noticed within a second. A placed task is not scanned again.
  */
 
-import { assert, LIMITS, type TaskId } from '../base/index.ts'
+import { assert, type TaskId } from '../base/index.ts'
 import {
   type Candidate,
   chooseGpusToUnload,
@@ -21,14 +21,7 @@ import { readMeasuredUnixMs } from './gpu-memory.ts'
 import { planPreemptions, withPreemptionWait } from './preemption.ts'
 import { findPreparationWait, listFillingWorkers, planPreparations } from './preparations.ts'
 import { dropRefusals } from './refusals.ts'
-import {
-  type Pass,
-  type QueuePlan,
-  type QueueView,
-  requestScan,
-  updateState,
-  updateWorkers,
-} from './state.ts'
+import { type Pass, type QueuePlan, type QueueView, requestScan, updateState } from './state.ts'
 import {
   buildChoiceEvent,
   dropIdleSessions,
@@ -45,7 +38,7 @@ export function planQueue(view: QueueView): QueuePlan {
   const pass: Pass = { ...view, effects: [] }
   const isRefusalLifted = dropRefusals(pass)
   if (!pass.tasks.some(({ state }) => state === 'queued')) return planEmptyQueue(pass)
-  const nodes = listCandidates(pass).map((node) => ({ ...node, reservedFor: undefined }))
+  const nodes = listCandidates(pass)
   if (!recordScanBasis(pass, nodes) && !isRefusalLifted) return keepWaiting(pass)
 
   const turns = placeTasks(pass, nodes)
@@ -58,7 +51,6 @@ export function planQueue(view: QueueView): QueuePlan {
 }
 
 function planEmptyQueue(pass: Pass): QueuePlan {
-  updateWorkers(pass, [], () => ({ reservedFor: undefined }))
   updateState(pass, { plannedClaims: [], preemptions: new Map() })
   planPreparations(pass, [], [])
   return renewClaims(pass)
@@ -76,8 +68,7 @@ function placeTasks(pass: Pass, nodes: readonly Candidate[]): readonly Placement
   for (const [taskId, { reason, detail }] of waits)
     pass.effects.push({ type: 'tell-task', taskId, event: { type: 'must-wait', reason, detail } })
   dropIdleSessions(pass)
-  const { turns, reserved } = planTurns(pass, listWaitingForCapacity(pass, waits), nodes)
-  updateWorkers(pass, reserved.keys(), (_, peer) => ({ reservedFor: reserved.get(peer) }))
+  const turns = planTurns(pass, listWaitingForCapacity(pass, waits), nodes)
   for (const { waiting, choice } of turns) {
     const record = pass.findTask(waiting.task.id)
     assert(record !== undefined, 'a waiting task is in the journal')
@@ -169,7 +160,7 @@ const withoutNoise = (key: string, value: unknown): unknown =>
 
 /** The times at which a waiting task must be rescanned even if nothing else has changed. */
 function listDueTimes(record: TaskRecord): readonly number[] {
-  const { state, createdUnixMs, deadlineUnixMs } = record
+  const { state, deadlineUnixMs } = record
   if (state !== 'queued') return [readMeasuredUnixMs(record)]
-  return [createdUnixMs + LIMITS.passedOverMsMax, deadlineUnixMs ?? Number.POSITIVE_INFINITY]
+  return [deadlineUnixMs ?? Number.POSITIVE_INFINITY]
 }

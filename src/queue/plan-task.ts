@@ -131,7 +131,7 @@ function findPriorityWait(
   const isHigher = (other: TaskRecord): boolean => readTaskPriority(other) > readTaskPriority(record)
   const higher = view.tasks.some(isHigher) ? listWaitingForCapacity(view).filter(isHigher) : []
   if (higher.length === 0) return undefined
-  const choice = planTurns(view, [...higher, record], candidates).turns.at(-1)?.choice
+  const choice = planTurns(view, [...higher, record], candidates).at(-1)?.choice
   return choice?.surface === 'none' ? buildChoiceEvent(choice) : undefined
 }
 

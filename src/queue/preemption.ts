@@ -16,9 +16,7 @@ const STAYS = 'it was preempted, and waits for'
 function listOffers(view: QueueView, id: TaskId): readonly (Partial<PreemptionOffer> & { peer: PeerId })[] {
   const isOwn = ({ taskId }: { taskId: number }): boolean => taskId === Number(id)
   return [...view.state.workers].flatMap(([peer, { line }]) =>
-    line?.claims.some(isOwn) && !view.lacksFeature(peer, 'preemption')
-      ? { ...line.answer.preemptions?.find(isOwn), peer }
-      : [],
+    line?.claims.some(isOwn) ? { ...line.answer.preemptions?.find(isOwn), peer } : [],
   )
 }
 
@@ -63,17 +61,11 @@ export function rejectWorkersWithoutFiles(
   task: PlacementTask,
 ): PlacementTask {
   const holder = record && findPreemptedFiles(record)
-  const worker = holder && view.members.find(({ peer }) => peer === holder.peer)
+  const worker = holder && !holder.canMove && view.members.find(({ peer }) => peer === holder.peer)
   if (!worker || (!worker.self && worker.status !== 'alive' && worker.status !== 'suspect')) return task
   if (!mayRunOn(task, view.members, view.policy, (peer) => peer === worker.peer)) return task
   const why = `${STAYS} ${worker.nodeId}, whose files outside --checkpoint are too large to move`
-  const others = view.members.flatMap(({ peer }): [PeerId, string][] => {
-    if (peer === worker.peer) return []
-    if (!holder.canMove) return [[peer, why]]
-    return view.lacksFeature(peer, 'other_files')
-      ? [[peer, 'its version would lose the files outside --checkpoint']]
-      : []
-  })
+  const others = view.members.flatMap(({ peer }) => (peer === worker.peer ? [] : [[peer, why] as const]))
   return { ...task, rejected: new Map([...others, ...(task.rejected ?? [])]) }
 }
 
@@ -93,10 +85,9 @@ export function withPreemptionWait(
   const isRefused =
     offers.length > 0 && offers.every(({ stops, lossMs }) => stops === undefined && lossMs !== undefined)
   const stays = [...(rejected?.values() ?? [])].find((why) => why.startsWith(STAYS))
-  const hasOlder = view.members.some((one) => view.lacksFeature(one.peer, 'preemption'))
   const remarks = [
     isRefused &&
-      `\`--preempt\` finds no task that may be stopped, which needs --checkpoint and a lower priority${hasOlder ? ', and version 0.7 on its submitter, keeper and worker' : ''}`,
+      '`--preempt` finds no task that may be stopped, which needs --checkpoint and a lower priority',
     couldStop &&
       !demand.preempts &&
       `\`populi queue ${taskId} --preempt\` lets a task of lower priority save and leave`,

@@ -36,10 +36,6 @@ export interface QueueView {
   /** The machines that an array avoids, each with its failures in a row. */
   readonly listFailingWorkers: (array: TaskId) => ReadonlyMap<PeerId, number>
   readonly findNodeRecord: (peer: PeerId) => NodeRecord | undefined
-  readonly lacksFeature: (
-    peer: PeerId,
-    feature: 'core_shares' | 'dataset_states' | 'other_files' | 'preemption',
-  ) => boolean
   readonly nameOf: (peer: PeerId) => string
 }
 
@@ -69,8 +65,6 @@ interface WorkerRow {
   readonly failedContainers: readonly TaskId[]
   /** By array. Only its last missing program is kept, because `--each` can give every member its own. */
   readonly missingPrograms: ReadonlyMap<TaskId, string>
-  /** The long-waiting task for which it is kept free. */
-  readonly reservedFor?: TaskId | undefined
   readonly line?: ClaimLine | undefined
   readonly preparations: readonly Preparation[]
 }

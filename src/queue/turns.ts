@@ -54,7 +54,7 @@ export function buildChoiceEvent(choice: PlacementChoice, detail?: string): Subm
   const { reason, group } = choice
   if (choice.surface !== 'none')
     return { type: 'placed', peer: choice.peer, nodeId: choice.nodeId, reason, group, detail }
-  if (choice.nearest?.missingPath) return { type: 'must-wait', reason, detail: choice.nearest.missingPath }
+  if (choice.nearest?.detail) return { type: 'must-wait', reason, detail: choice.nearest.detail }
   const { nodeId, reasons } = choice.nearest ?? { nodeId: undefined, reasons: [reason] }
   const sentences = reasons.map((one) => REASONS[one].sentence).join('; ')
   return { type: 'must-wait', reason, detail: nodeId === undefined ? sentences : `${nodeId}: ${sentences}` }
@@ -110,9 +110,9 @@ export function applyFilters(view: QueueView, task: PlacementTask): PlacementTas
 export const countCoresFor = (view: QueueView, about: PlacementFields): number =>
   countEligibleCores(buildQueuedTask(view, about), view.members, view.policy)
 
-/** Whether anything but the members of `array` reserves cores in the mesh, or some node is too old for shares. */
-export const hasOtherReservations = ({ members, tasks, lacksFeature }: QueueView, array: TaskId): boolean =>
-  members.some(({ peer, capacity }) => capacity?.isContested || lacksFeature(peer, 'core_shares')) ||
+/** Whether anything but the members of `array` reserves cores in the mesh. */
+export const hasOtherReservations = ({ members, tasks }: QueueView, array: TaskId): boolean =>
+  members.some(({ capacity }) => capacity?.isContested) ||
   tasks.some(({ partOf, demand }) => partOf !== array && demand.resources?.cores !== undefined)
 
 /** Fills in a new task's `gpu_kind` if the mesh's machines determine it, and this node's choice of GPUs. */

@@ -34,7 +34,7 @@ export function explainTask(
   const { taskId } = about
   const candidates = listCandidates(view, taskId)
   const queued = view.findTask(taskId)?.state === 'queued' ? listWaitingForCapacity(view) : []
-  const { turns } = planTurns(view, queued, candidates)
+  const turns = planTurns(view, queued, candidates)
   const at = turns.findIndex(({ waiting: { task } }) =>
     [task.id, view.findTask(task.id)?.partOf].includes(taskId),
   )
@@ -63,7 +63,7 @@ export function explainWaitingTasks(view: QueueView, max: number): readonly Task
   const queued = listWaitingForCapacity(view)
   if (queued.length === 0) return []
   const candidates = listCandidates(view)
-  const { turns } = planTurns(view, queued, candidates)
+  const turns = planTurns(view, queued, candidates)
   return turns.slice(0, max).map(({ waiting: { task, exclude } }, at) => ({
     taskId: task.id,
     plan: planPlacement(task, candidates, { ...view.policy, exclude }),

@@ -3,8 +3,8 @@ import { decode, type Logger, toCodedError, validateDecoded } from '../base/inde
 import type { MetaStore } from './meta.ts'
 
 /**
- * Loads a list that this node saved before a restart. Unreadable items are logged and skipped, since another version may have written
- * them. (The store detects disk damage earlier.)
+ * Loads a list that this node saved before a restart. Unreadable items are logged and skipped. (The store detects disk damage
+ * earlier.)
  * @param what describes one item in the log message.
  */
 export function loadSavedItems<Item extends z.ZodType>(

@@ -62,7 +62,7 @@ export class AttemptResultHandler {
     const isFinal = isTaskEndingCause(outcome.cause) && (outcome.cause !== 'cancelled' || mayBeCancelled)
     if (!isFinal) attempt.change({ outcome })
     if (!isFinal && !attempt.mayExecute) return false
-    // A worker of version 0.6 reports this only now.
+    // The message that said so earlier is lost if the connection was down.
     if (outcome.wasEntered) stayWhereEntered(recorder)
     const agoMs = this.ageOf(result)
     if (!isFinal && agoMs !== undefined) attempt.change({ isReportedLate: true })

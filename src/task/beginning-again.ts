@@ -14,7 +14,6 @@ import { isGroupRankWork, isInteractiveOrNested, uploadedFolderOf } from './work
 const BY_THE_MESH: ReadonlySet<EndCause> = new Set([
   'lease-lost',
   'submitter-lost',
-  'output-failed',
   'guardian-lost',
   'files-missing',
 ])

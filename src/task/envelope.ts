@@ -1,35 +1,30 @@
 import { z } from 'zod'
-import { bootMs, CodedError, LIMITS, type PeerId, resourcesSchema, type UnixMs } from '../base/index.ts'
+import { type BootMs, bootMs, CodedError, LIMITS, type PeerId, resourcesSchema } from '../base/index.ts'
 import { readAttemptName } from './attempt-name.ts'
 import type { TaskMessageOf, TaskOfferEnvelope } from './messages.ts'
 import type { OfferRecord } from './offer-record.ts'
 import { withSecretValues } from './secrets.ts'
 import { shareSchema } from './share.ts'
 import { sharedTaskMetadataSchema } from './shared-facts.ts'
-import type { TaskTime } from './submitter-events.ts'
 import { workSchema } from './work.ts'
 
-/** The JSON payload of a task offer. Older workers ignore `resources`, and so reserve no GPUs for the task. */
+/** The JSON payload of a task offer. */
 const payloadSchema = z.object({
   task_description: z.string(),
   resources: resourcesSchema.optional(),
-  priority: z.int().min(0).max(LIMITS.taskPriorityMax).optional().catch(undefined),
-  share: shareSchema.optional().catch(undefined),
+  priority: z.int().min(0).max(LIMITS.taskPriorityMax).optional(),
+  share: shareSchema.optional(),
   detached: z.boolean().optional(),
   preemptible: z.boolean().optional(),
-  shared: sharedTaskMetadataSchema.optional().catch(undefined),
+  shared: sharedTaskMetadataSchema.optional(),
 })
 
 /**
  * Makes the record of a new offer.
- * @throws CodedError `wire.malformed` when the payload holds no work that this version understands.
+ * @throws CodedError `wire.malformed` when the payload holds no valid work.
  */
-export function parseOfferEnvelope(
-  envelope: TaskOfferEnvelope,
-  submitter: PeerId,
-  now: TaskTime,
-): OfferRecord {
-  const leftMs = deadlineLeftMs(envelope, now.wall)
+export function parseOfferEnvelope(envelope: TaskOfferEnvelope, submitter: PeerId, now: BootMs): OfferRecord {
+  const leftMs = envelope.deadline_in_ms
   return {
     idempotencyKey: envelope.idempotency_key,
     taskId: envelope.task_id,
@@ -40,23 +35,12 @@ export function parseOfferEnvelope(
     leaseStart: envelope.lease_start,
     attachedTtlMs: envelope.attached_ttl_ms,
     traceparent: envelope.traceparent,
-    deadlineAt: leftMs === undefined ? undefined : bootMs(now.boot + leftMs),
+    deadlineAt: leftMs === undefined ? undefined : bootMs(now + leftMs),
     ...payloadOf(envelope),
     state: 'new',
     starts: 0,
     runs: [],
   }
-}
-
-/**
- * The time left until the deadline; zero or negative when it has passed. Older submitters send only a time of their own
- * wall clock.
- */
-export function deadlineLeftMs(
-  { deadline_in_ms: inMs, deadline_unix_ms: atMs }: TaskOfferEnvelope,
-  wall: UnixMs,
-): number | undefined {
-  return inMs ?? (atMs === undefined ? undefined : atMs - wall)
 }
 
 /** The record of an attempt that was cancelled before its offer arrived: the offer was lost or is still on its way. */

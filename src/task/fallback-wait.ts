@@ -68,7 +68,7 @@ export class FallbackStateHandler {
     this.revokedLease = leaseId
   }
 
-  /** The worker or this node may hear of a revocation first, and a worker before version 0.7 does not report it. */
+  /** The worker or this node may hear of a revocation first. */
   private followsRevocation(reason: Reason): boolean {
     const { leaseId, isRevoked, outcome } = this.attempt.current
     const isKnown =

@@ -1,10 +1,7 @@
 import { LIMITS, type Resources } from '../base/index.ts'
 import { uploadedFolderOf, type Work } from './work.ts'
 
-/**
- * The task's own time between TERM and KILL, or `undefined` if the node's applies. The default is not stored in the task, so tasks of
- * older submitters get it too.
- */
+/** The task's own time between TERM and KILL, or `undefined` if the node's applies. */
 export function readGraceMs(
   work: Work | undefined,
   resources: Resources | undefined,

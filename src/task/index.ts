@@ -24,7 +24,7 @@ export {
 export { BIND_CAUSES, type BindDecision, decideBindCause } from './binding.ts'
 export { addTakenDataset, failForChangedDataset } from './dataset-states.ts'
 export { mayBeRunning } from './earlier-attempts.ts'
-export { buildCancelledOfferRecord, deadlineLeftMs, parseOfferEnvelope } from './envelope.ts'
+export { buildCancelledOfferRecord, parseOfferEnvelope } from './envelope.ts'
 export {
   computeLargerCardMib,
   type GpuPlan,

@@ -8,7 +8,6 @@
 import { z } from 'zod'
 import {
   bytesSchema,
-  CodedError,
   datasetStatesSchema,
   decodeZeroCopy,
   encode,
@@ -59,16 +58,10 @@ const envelope = z.object({
   bound: z.literal(true).optional(),
   /** Additive: W3C Trace Context, `00-<32 hex>-<16 hex>-<2 hex>`; the command finds it in `TRACEPARENT`. */
   traceparent: z.string().max(LIMITS.idBytesMax).optional(),
-  /** The task's deadline on the submitter's wall clock. After it, the task does not start or is stopped. Not in the legacy contract. */
-  deadline_unix_ms: positive.optional(),
-  /**
-   * Additive: the deadline relative to the time of sending. It takes precedence over `deadline_unix_ms`, because the wall clocks of two
-   * machines can be hours apart.
-   */
+  /** Additive: the deadline relative to the time of sending, because the wall clocks of two machines can be hours apart. */
   deadline_in_ms: count.optional(),
   /** The values of the secrets that the command uses, by name. Not in the legacy contract. */
   secrets: z.record(z.string(), z.string()).optional(),
-  /** Additive: a worker of version 0.3 ignores it, masks with asterisks, and says so on standard error. */
   placeholders: placeholderTermsSchema.optional(),
 })
 
@@ -201,7 +194,6 @@ export const endCauseSchema = z.enum([
   'cancelled',
   'lease-lost',
   'submitter-lost',
-  'output-failed',
   'node-stopping',
   'quarantined',
   'closed',
@@ -257,7 +249,7 @@ export const resultSummarySchema = z.object({
 })
 export type ResultSummary = z.output<typeof resultSummarySchema>
 
-/** Counts one file, so that no reader takes it for an empty result. That includes submitters up to version 0.5. */
+/** Counts one file, so that no reader takes it for an empty result. */
 export const UNCOLLECTED_RESULTS: ResultSummary = { files: 1, bytes: 0, deleted: 0, isUncollected: true }
 
 export const executionOutcomeSchema = z.object({
@@ -370,15 +362,10 @@ export type TaskOfferEnvelope = z.output<typeof envelope>
 export const TASK_MESSAGE_TYPES: ReadonlySet<string> = new Set(
   schemas.map((schema) => schema.shape.type.value),
 )
-const anyType = z.looseObject({ type: z.string() })
 
 export const encodeTaskMessage = (value: TaskMessage): Uint8Array => encode(value)
 
-/** @throws CodedError `wire.malformed`; `wire.unknown_type` for a type that a newer version may have introduced. */
+/** @throws CodedError `wire.malformed` */
 export function decodeTaskMessage(bytes: Uint8Array): TaskMessage {
-  const value = decodeZeroCopy(bytes, 'task message')
-  const { type } = validateDecoded(anyType, value, 'task message')
-  if (!TASK_MESSAGE_TYPES.has(type))
-    throw new CodedError('wire.unknown_type', { what: 'task message', got: type.slice(0, 64) })
-  return validateDecoded(message, value, 'task message')
+  return validateDecoded(message, decodeZeroCopy(bytes, 'task message'), 'task message')
 }

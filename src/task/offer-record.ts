@@ -40,7 +40,7 @@ const recordSchema = z.object({
   resources: resourcesSchema.optional(),
   /** The task's priority in the worker's queue. */
   priority: z.number().optional(),
-  /** The share of a task with GPUs (`share.ts`). Absent if its submitter is older than version 0.6, and so does not queue for them. */
+  /** The share of a task with GPUs (`share.ts`). */
   share: z.string().optional(),
   /** Its submitter lets it be stopped for an urgent task. */
   isPreemptible: z.boolean().optional(),
@@ -58,7 +58,7 @@ const recordSchema = z.object({
   starts: z.number(),
   /** The process id of the command's first process at the worker. */
   pid: z.number().optional(),
-  runs: z.array(runStateChangeSchema).default([]),
+  runs: z.array(runStateChangeSchema),
   /** Numbers this worker's attempts in the order in which they ended. Results are sent in this order. */
   endNumber: z.number().optional(),
   finishedUnixMs: unixMs.optional(),
@@ -88,8 +88,8 @@ const reattachSchema = z.object({
   record: recordSchema,
   startedAt: z.number().transform(bootMs),
   gpus: z.array(z.string()).readonly(),
-  /** Its guardian accepts a new time limit. Absent before version 0.7. */
-  isLimitMutable: z.literal(true).optional(),
+  /** Its guardian takes no new time limit. */
+  hasFixedLimit: z.literal(true).optional(),
   /** The location and git state of the worker's copy of the task's folder. */
   copy: z
     .object({
@@ -110,10 +110,15 @@ const reattachSchema = z.object({
   notices: z.string(),
 })
 
-/** The state that the guardian keeps so that a restarted worker can reattach to a command. Must stay readable by newer versions after an upgrade. */
+/** The state that the guardian keeps so that a restarted worker can reattach to a command. */
 export type ReattachState = Readonly<z.output<typeof reattachSchema>>
 
-export const encodeReattachState: (state: ReattachState) => Uint8Array = encodeRecord
+/** A guardian can outlast an upgrade, so a state has its own format number. The migrations convert the earlier ones. */
+const REATTACH_FORMAT = 2
+const storedStateSchema = reattachSchema.extend({ format: z.literal(REATTACH_FORMAT) })
+
+export const encodeReattachState = (state: ReattachState): Uint8Array =>
+  encodeRecord({ ...state, format: REATTACH_FORMAT })
 
 export const decodeReattachState = (bytes: Uint8Array): ReattachState =>
-  decodeRecord(reattachSchema, bytes, 'state of a running task')
+  decodeRecord(storedStateSchema, bytes, 'state of a running task')

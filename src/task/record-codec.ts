@@ -2,14 +2,11 @@
  * Encodes the records of both journals as JSON text. A task is written two or three times in its lifecycle, each time with
  * its whole history. CBOR has to sort the names of every map, so it takes three times as long as JSON (31 µs against 9
  * µs for one record).
- *
- * Records in older journals are CBOR. Their first byte is never `{`, so both formats can be read.
  */
 import type { z } from 'zod'
-import { CodedError, decode, validateDecoded } from '../base/index.ts'
+import { CodedError, validateDecoded } from '../base/index.ts'
 import type { JournalRecord } from './journal-store.ts'
 
-const BRACE = 0x7b
 const encoder = new TextEncoder()
 const decoder = new TextDecoder('utf-8', { fatal: true })
 
@@ -22,7 +19,6 @@ export function decodeRecord<Schema extends z.ZodType>(
   bytes: Uint8Array,
   what: string,
 ): z.output<Schema> {
-  if (bytes[0] !== BRACE) return decode(schema, bytes, what)
   let value: unknown
   try {
     value = JSON.parse(decoder.decode(bytes))
@@ -33,8 +29,8 @@ export function decodeRecord<Schema extends z.ZodType>(
 }
 
 /**
- * Returns the records of a journal that can be read. An unreadable record is reported and stays in the journal, because
- * another version may have written it; the other tasks continue.
+ * Returns the records of a journal that can be read. An unreadable record is reported and stays in the journal, and
+ * the other tasks continue.
  */
 export function decodeReadableRecords<Record>(
   journal: readonly JournalRecord[],

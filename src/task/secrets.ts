@@ -20,10 +20,9 @@ const secretNamesOf = (work: Work | undefined): readonly string[] =>
 export const hasSecrets = (work: Work | undefined): boolean =>
   work !== undefined && commandOf(work)?.secrets !== undefined
 
-/** What a scan has found in a task's folder. Records of version 0.6 have only `hasEnvFile`. */
+/** What a scan has found in a task's folder. */
 export interface PrivateFiles {
   readonly privatePaths?: readonly string[] | undefined
-  readonly hasEnvFile?: boolean | undefined
 }
 
 /**
@@ -37,14 +36,14 @@ export function listPrivateInputs(
     environment,
     exported,
   }: Partial<Pick<Command, 'secrets' | 'env' | 'environment' | 'exported'>> = {},
-  { privatePaths = [], hasEnvFile }: PrivateFiles = {},
+  { privatePaths = [] }: PrivateFiles = {},
 ): readonly string[] {
   const hasAddress = ([name, value]: [string, string]): boolean =>
     isBuildVariable(name) && value.split(/\s+/).some(isPrivateUrl)
   return [
     ...(Object.keys(secrets).some((name) => name !== LAUNCHER_TOKEN_VARIABLE) ? ['secrets'] : []),
     ...(exported ? ['the variables of your shell'] : []),
-    ...(hasEnvFile ? ['.env'] : privatePaths),
+    ...privatePaths,
     ...(environment?.privateParts ?? []),
     ...Object.entries(env).flatMap((variable) => (hasAddress(variable) ? variable[0] : [])),
   ]

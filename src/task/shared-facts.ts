@@ -9,8 +9,8 @@ const id = <Id extends string>() =>
     .transform((value) => value as Id)
 
 /**
- * Task metadata that a worker shows to admins while the submitter is offline. An offer without it is private: its submitter either does
- * not share tasks, or is an older version that would mistake a cancel at the worker for a lost attempt.
+ * Task metadata that a worker shows to admins while the submitter is offline. An offer without it is private: its submitter does
+ * not share tasks.
  */
 export const sharedTaskMetadataSchema = z.object({
   name: z

@@ -14,8 +14,6 @@ export const STOP_CAUSE_OUTCOMES = {
   'given-up': { cause: 'submitter-lost', error: 'the submitter gave up this attempt' },
   /** The submitter has given up the attempt but still accepts its remaining output, unlike with `given-up`. */
   superseded: { cause: 'submitter-lost', error: 'the submitter gave up this attempt' },
-  /** Only found in journals of earlier versions. */
-  'output-failed': { cause: 'output-failed', error: 'the worker could not write the output to its disk' },
   'node-stopping': { cause: 'node-stopping', error: 'the worker was shut down' },
   timeout: { cause: 'timeout', error: 'the command ran longer than its time limit' },
   idle: { cause: 'timeout', error: 'the command had no output, input or load for its idle timeout' },
@@ -30,7 +28,7 @@ export const STOP_CAUSE_OUTCOMES = {
     cause: 'drain-deadline',
     error: 'the node was drained, and the deadline had passed',
   },
-  /** Remote work was switched off. Reported as `drain-deadline`, which makes submitters of every version rerun the task elsewhere. */
+  /** Remote work was switched off. Reported as `drain-deadline`, which makes the submitter rerun the task elsewhere. */
   'switched-off': { cause: 'drain-deadline', error: 'remote work was switched off on the node' },
   /** The machine's owner needs the task's GPU. Reported as `drain-deadline`, so that the task can rerun on another node. */
   'gpu-yielded': {

@@ -46,7 +46,6 @@ export function buildTaskOfferMessage(
     attached_ttl_ms: task.attached && isRemote ? attempt.ttlMs : undefined,
     ...(isBound && { bound: true }),
     traceparent: task.traceparent,
-    deadline_unix_ms: task.deadlineUnixMs,
     deadline_in_ms: task.deadlineUnixMs === undefined ? undefined : Math.max(0, task.deadlineUnixMs - now),
   }
 }

@@ -15,8 +15,6 @@ import {
   taskRequirementsSchema,
   type UnixMs,
 } from '../base/index.ts'
-import type { IntegerRanges } from '../base/values/index.ts'
-import { collapseToRanges } from '../base/values/index.ts'
 import type { BindCause } from './binding.ts'
 import { groupRendezvousSchema } from './group-messages.ts'
 import { leaseStartSchema } from './lease-start.ts'
@@ -65,9 +63,9 @@ const attemptSchema = z.object({
   /** The bytes among them that the worker could not keep. */
   lostBytes: z.number().optional(),
   /** Where the first byte of this attempt's output lies in the task's log. */
-  outputBase: z.number().default(0),
+  outputBase: z.number(),
   /** True from sending the offer until the execution is known to be over, from a report or a lease expiry. */
-  mayExecute: z.boolean().default(true),
+  mayExecute: z.boolean(),
   /** The task and its worker allow binding (`binding.ts`). */
   canBind: z.boolean().optional(),
   bound: branded<BindCause>().optional(),
@@ -117,14 +115,13 @@ const folderSchema = z.object({
   keep: z.array(z.string()).readonly().optional(),
   /** The ignored paths that are uploaded because the command names them. */
   named: z.array(z.string()).readonly().optional(),
-  /** A few of the uploaded paths that only a trusted worker may get. Version 0.6 has `hasEnvFile` instead. */
+  /** A few of the uploaded paths that only a trusted worker may get. */
   privatePaths: z.array(z.string()).readonly().optional(),
-  hasEnvFile: z.boolean().optional(),
   /** Id ranges of the task's direct and indirect dependencies. Their result files are uploaded regardless of size. */
   after: z.array(rangeSchema).readonly().optional(),
   /** The folder's git commit at the time of the upload, and whether it had uncommitted changes. */
   git: z.object({ commit: z.string(), isDirty: z.boolean(), branch: z.string().optional() }).optional(),
-  /** A digest of the programs and settings in the snapshot. Absent for a single task of `run`, and before version 0.7. */
+  /** A digest of the programs and settings in the snapshot. Absent for a single task of `run`. */
   code: z.string().optional(),
   /** The newest checkpoint that this node has fetched. `home` is set once its files are written into the folder. */
   checkpoint: z
@@ -145,13 +142,11 @@ const folderSchema = z.object({
     .optional(),
   /** The id of the folder snapshot to use. Set for a task that runs one process of a pool. */
   snapshot: branded<TaskId>().optional(),
-  /** Set if the user passed `--follow-edits`. Unlike `followsChanges` alone, this carries over to `populi retry`. */
-  followsEdits: z.boolean().optional(),
   /** The snapshot has a repository with only the checked-out commit. */
   head: z.boolean().optional(),
   /** The paths that the members of an array have missed. */
   missed: missedPathsSchema.optional(),
-  /** If true, the folder is rescanned for each attempt and array member. Versions up to 0.3 set this for all tasks with retries, members or `--after`. */
+  /** With `--follow-edits`, the folder is rescanned for each attempt and array member. */
   followsChanges: z.boolean().optional(),
   /** The download state of the result files. Absent until the download is first requested. */
   home: downloadStateSchema.optional(),
@@ -201,13 +196,8 @@ const arraySchema = arrayRequestSchema.extend({
   ...adviceSchema.shape,
   /** The highest `--min-vram` that would help a member that has run out of GPU memory. */
   suggestedVramMib: z.number().optional(),
-  /** The index ranges of the array members that ended unsuccessfully. Also accepts single indices, as written by version 0.2. */
-  failed: z
-    .array(z.union([z.number(), rangeSchema]))
-    .transform(
-      (all): IntegerRanges =>
-        all.every((one) => typeof one === 'number') ? collapseToRanges(all) : (all as IntegerRanges),
-    ),
+  /** The index ranges of the array members that ended unsuccessfully. */
+  failed: z.array(rangeSchema).readonly(),
 })
 
 const groupSchema = z.object({
@@ -282,7 +272,7 @@ const recordSchema = z.object({
   returnsTo: z.string().optional(),
   /** The node on which somebody has worked inside the task. The edits are there, so the task begins nowhere else. */
   enteredOn: branded<NodeId>().optional(),
-  demand: taskRequirementsSchema.default({}),
+  demand: taskRequirementsSchema,
   /** What the newest attempt asks for beyond `demand`, and the largest card that it could have had. */
   gpuPlan: z
     .object({ largestMib: z.number(), vramMib: z.number(), isAlone: z.boolean() })
@@ -294,12 +284,12 @@ const recordSchema = z.object({
    * An attached task has a client reading its output, and holds a lease from its submitter as well as the authority's. A detached task
    * continues while its submitter is offline.
    */
-  attached: z.boolean().default(true),
+  attached: z.boolean(),
   /**
    * The policy for a task that its chosen node cannot finish: `local` runs it on the submitter, `none` fails it, `wait` waits for that
    * node.
    */
-  fallback: z.enum(FALLBACKS).default('local'),
+  fallback: z.enum(FALLBACKS),
   /** Whether attempts may be bound to their worker. True unless the user chose `--fallback local` or `--fallback none`. */
   mayBind: z.boolean().optional(),
   /** W3C Trace Context. */
@@ -318,11 +308,11 @@ const recordSchema = z.object({
   /** The task was ended without confirmation from its worker, which may still be running it. */
   isAbandoned: z.boolean().optional(),
   /** How many times the task was offered, including to the submitter itself. */
-  attempts: z.number().default(0),
+  attempts: z.number(),
   /** Attempts that do not count toward the attempt limit: refused offers after which the task kept waiting, yielded GPUs and shutdowns. */
   declined: z.number().optional(),
   /** The end cause of each attempt that the mesh itself stopped, such as a lost lease. Repeats of one cause prevent further restarts. */
-  stops: z.array(endCauseSchema).default([]),
+  stops: z.array(endCauseSchema),
   /** The worker of each attempt that could not start because of a disk. */
   diskErrorsOn: z.array(branded<PeerId>()).optional(),
   /** Bytes of standard input that a command has read. Input cannot be replayed, so a task that has read any is not restarted. */
@@ -339,7 +329,7 @@ const recordSchema = z.object({
   replacedBy: branded<TaskId>().optional(),
   /** The task's state changes. Capped at `LIMITS.taskHistoryMax` by keeping the first entry and the newest ones. */
   history: z.array(changeSchema),
-  runs: z.array(runStateChangeSchema).default([]),
+  runs: z.array(runStateChangeSchema),
   folder: folderSchema.optional(),
   /** The states of its data sets, as far as they are fixed. Those of an array or group hold for its members. */
   datasets: fixedDatasetsSchema.optional(),

@@ -25,9 +25,9 @@ const filesSchema = z.object({
     .optional(),
   /** The name of the folder, which its copy has as well. */
   name: z.string().min(1).max(LIMITS.fileNameBytesMax),
-  /** The folder's path on the machine where the task was submitted. Absent with `--no-same-path`, and before version 0.5. */
+  /** The folder's path on the machine where the task was submitted. Absent with `--no-same-path`. */
   origin: z.string().min(1).max(LIMITS.copyPathCharsMax).optional(),
-  /** Another spelling of `origin`, through a link. Absent before version 0.6. */
+  /** Another spelling of `origin`, through a link. */
   alias: z.string().min(1).max(LIMITS.copyPathCharsMax).optional(),
   /** The total size of the folder's files, so that placement can choose a node with enough free space. */
   bytes: z.number().int().nonnegative().optional(),
@@ -39,13 +39,13 @@ const filesSchema = z.object({
       run: z.string().min(1),
       when: z.array(z.string()),
       gpus: z.boolean().optional(),
-      /** It installs `node_modules` or `uv.lock` unasked, so the command also runs if it fails. Versions before 0.7 ignore this. */
+      /** It installs `node_modules` or `uv.lock` unasked, so the command also runs if it fails. */
       isAutomatic: z.boolean().optional(),
     })
     .optional(),
   /** The subfolder in which the command saves checkpoints. A later attempt starts with the newest ones there. */
   checkpoint: z.string().min(1).optional(),
-  /** Python logs the paths that it misses. Absent before version 0.7. */
+  /** Python logs the paths that it misses. */
   watch: pathWatchSchema.optional(),
   /** A sharing key: commands with the same key run concurrently in a single copy of the folder. */
   shared: z.string().min(1).max(LIMITS.idBytesMax).optional(),
@@ -85,13 +85,12 @@ export type PlaceholderTerms = z.output<typeof placeholderTermsSchema>
 
 const commandSchema = z.object({
   argv: z.tuple([z.string().min(1)], z.string()),
+  /** Without it, the command starts in `commands.cwd` of its worker, or else in the home folder. */
   cwd: z.string().min(1).optional(),
-  /** If set and there is no `cwd`, the command starts in the worker account's home folder. Version 0.1 omits it, so its tasks start in the worker's cwd. */
-  at_home: z.boolean().optional(),
   env: z.record(z.string(), z.string()),
   /**
    * Secret variables, whose values are never stored in records (`secrets.ts`). Maps each name to its source, for retries: `shell`,
-   * `store`, `store:NAME`, the path of an env file, or empty if it cannot be read again. Never sent to older workers.
+   * `store`, `store:NAME`, the path of an env file, or empty if it cannot be read again.
    */
   secrets: z.record(z.string(), z.string()).optional(),
   /** Only at the submitter. */
@@ -102,13 +101,13 @@ const commandSchema = z.object({
   placeholders: placeholderTermsSchema.optional(),
   /** Wall time after which the command is ended. */
   timeout_ms: z.number().int().positive().optional(),
-  /** The command starts only when all ranks of its group have agreed. Never sent to older workers. */
+  /** The command starts only when all ranks of its group have agreed. */
   group: membershipSchema.optional(),
-  /** The submitter sends standard input. Without it, and on older workers, the command reads from `/dev/null`. */
+  /** The submitter sends standard input. Without it, the command reads from `/dev/null`. */
   input: z.literal(true).optional(),
-  /** Its standard input and output are a connection, and what it starts in the background keeps the task running. Older workers kill that. */
+  /** Its standard input and output are a connection, and what it starts in the background keeps the task running. */
   connection: z.literal(true).optional(),
-  /** The command gets a terminal of this size. Older workers are never asked for one. */
+  /** The command gets a terminal of this size. */
   terminal: z
     .object({
       columns: side,
@@ -117,12 +116,11 @@ const commandSchema = z.object({
       streams: z.array(z.enum(['stdin', 'stdout', 'stderr'])).min(1),
     })
     .optional(),
-  /** The id of a running execution to run inside. The command shares its folder, environment and GPUs, and ends with it. Never sent to older workers. */
+  /** The id of a running execution to run inside. The command shares its folder, environment and GPUs, and ends with it. */
   inside: z.string().min(1).max(LIMITS.idBytesMax).optional(),
   image_build: imageBuildSchema.optional(),
-  /** Workers before version 0.6 ignore it. */
   environment: pythonEnvironmentSchema.optional(),
-  /** The folder that is uploaded with the command. Never sent to older workers. */
+  /** The folder that is uploaded with the command. */
   files: filesSchema.optional(),
 })
 export type Command = z.output<typeof commandSchema>

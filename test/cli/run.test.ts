@@ -497,16 +497,6 @@ test('standard input goes along, and what the command has read is taken here', a
   expect(out).not.toContain('readBytes')
 })
 
-test('a worker of an older version: a message says that it passes no standard input', async () => {
-  const control = controlOf(
-    stateEvent({ state: 'queued' }),
-    { type: 'input-unused', node: ATTIC },
-    result({}),
-  )
-  const { err } = await cli(['run', '-q', '--', 'cat'], { control })
-  expect(err).toBe('populi: the command gets no standard input; attic has an older version of populi\n')
-})
-
 test('a step before the start is told only with an unusual reason', async () => {
   const control = controlOf(
     stateEvent({ state: 'queued', reason: 'gpu_leased', detail: 'attic: its GPUs are leased' }),

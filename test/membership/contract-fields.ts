@@ -161,7 +161,7 @@ export const ADDITIVE_FIELDS: readonly string[] = [
   'other_use',
   'gpus_held',
   'gpus_held_for',
-  'idle_gpu_task',
+  'has_gpu_waiters',
   'silent_tasks',
   'on_battery',
   'record_version',

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { type Resources, taskId } from '../../src/base/index.ts'
+import type { Resources } from '../../src/base/index.ts'
 import {
   type Candidate,
   type PlacementGpu,
@@ -107,12 +107,6 @@ describe('what would have to change', () => {
       'attic must be connected to this node',
       'the task needs 9 cores, but attic has 8',
       'attic needs the label `fast`',
-    ])
-  })
-
-  test('a node that is kept for another task names it', () => {
-    expect(changes(withGpus('attic', [gpu('1')], { reservedFor: taskId('77') }), needing())).toEqual([
-      'task 77 must run first, because attic is reserved for it',
     ])
   })
 })

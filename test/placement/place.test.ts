@@ -17,14 +17,17 @@ function reasonsOf(plan: PlacementPlan, node: string): readonly Reason[] | undef
 const FITS = { eligible: true, conditions: [], score: { load: 0, link: 0, fit: 0, owner: 0 } }
 
 describe('where a task runs', () => {
-  test('a node without terminals is too old for a shell, and one that has reported nothing yet is waited for', () => {
-    const shell = { ...task('1', 'attic'), isForNow: true }
-    const seen = { hasTerminals: false }
-    expect(reasonsOf(planPlacement(shell, [HERE, candidate('attic', seen)], OPEN), 'attic')).toEqual([
-      'terminals_missing',
-    ])
-    const unknown = candidate('attic', { ...seen, machine: undefined })
-    expect(reasonsOf(planPlacement(shell, [HERE, unknown], OPEN), 'attic')).toEqual(['worker_unknown'])
+  test('a node with another protocol is waited for like one that is off, and the wait says why', () => {
+    const otherProtocol = 'attic runs another populi'
+    const attic = candidate('attic', {
+      status: 'unseen',
+      connected: false,
+      machine: undefined,
+      otherProtocol,
+    })
+    const plan = planPlacement(task('1', 'attic'), [HERE, attic], OPEN)
+    expect(plan).toMatchObject({ reason: 'worker_outdated', nearest: { detail: otherProtocol } })
+    expect(plan.verdicts[0]?.conditions).toContain(otherProtocol)
   })
 
   test('a Mac is no place for its own task, for a schedule that it wrote, or for a group', () => {
@@ -200,9 +203,8 @@ describe('what stands against another node', () => {
     ['worker_suspect', { status: 'suspect' }, {}],
     ['worker_not_connected', { connected: false }, {}],
     ['worker_refuses_remote', { remoteExecute: false }, {}],
-    ['worker_outdated', { isOutdated: true }, {}],
+    ['worker_outdated', { otherProtocol: 'attic runs another populi' }, {}],
     ['worker_is_submitter', { isSubmitter: true, remoteExecute: false }, {}],
-    ['command_too_large', { commandBytesMax: 99 }, {}],
     ['quarantined', { barredBy: 'quarantined' }, {}],
     ['maintenance', { barredBy: 'maintenance' }, {}],
     ['retired', { barredBy: 'retired' }, {}],

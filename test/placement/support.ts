@@ -44,17 +44,12 @@ export function candidate(name: string, fields: Partial<Candidate> = {}): Candid
     barredBy: undefined,
     remoteExecute: true,
     runningTasks: 0,
-    commandBytesMax: 1_048_576,
-    hasTerminals: true,
-    takesFiles: true,
     filesFreeBytes: undefined,
-    isOutdated: false,
     isSubmitter: false,
     functions: [],
     surface: fields.self === true ? 'local' : 'lan',
     rttMs: undefined,
     lending: 'normal',
-    reservedFor: undefined,
     machine: PLAIN,
     ...fields,
   }
@@ -91,9 +86,6 @@ export function task(id = '1', on?: string, called?: string): PlacementTask {
     function: called,
     workType: 'agent',
     resources: {},
-    commandBytes: 100,
-    isForNow: false,
-    hasFiles: false,
     filesBytes: 0,
   }
 }

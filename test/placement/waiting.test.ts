@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { LIMITS, type Resources } from '../../src/base/index.ts'
+import type { Resources } from '../../src/base/index.ts'
 import {
   type Candidate,
   placeWaitingTasks,
@@ -29,7 +29,7 @@ function turns(
   shares: Readonly<Record<string, SessionShare>> = {},
 ) {
   const round = placeWaitingTasks(all, [HERE, ...nodes], OPEN, new Map(Object.entries(shares)))
-  return round.turns.map(({ waiting: one, choice }) =>
+  return round.map(({ waiting: one, choice }) =>
     choice.surface === 'none' ? `${one.task.id} -` : `${one.task.id} ${choice.nodeId}`,
   )
 }
@@ -82,20 +82,6 @@ describe('one placement leaves the rest to the next', () => {
     const all = [waiting('1', {}, { gpus: 5 }), waiting('2')]
     expect(turns(all, [FOUR])).toEqual(['1 -', '2 attic'])
   })
-
-  test('but not for ever: then the node that comes closest is kept for it', () => {
-    const busy = withGpus('attic', [gpu('a', { state: 'leased' }), gpu('b')])
-    const large = waiting('1', { waitedMs: LIMITS.passedOverMsMax }, { gpus: 2 })
-    expect(turns([{ ...large, waitedMs: large.waitedMs - 1 }, waiting('2')], [busy])).toEqual([
-      '1 -',
-      '2 attic',
-    ])
-    const round = placeWaitingTasks([large, waiting('2')], [HERE, busy], OPEN, new Map())
-    expect([...round.reserved]).toEqual([[busy.peer, '1']])
-    expect(round.turns[1]?.choice).toMatchObject({ surface: 'none', reason: 'reserved_for_earlier' })
-    const free = withGpus('attic', [gpu('a'), gpu('b')], { reservedFor: large.task.id })
-    expect(turns([large], [free])).toEqual(['1 attic'])
-  })
 })
 
 test('no round gives a GPU to two tasks, and what it decides does not depend on the order of the list', async () => {
@@ -118,12 +104,7 @@ test('no round gives a GPU to two tasks, and what it decides does not depend on 
   await fc.assert(
     fc.property(machines, tasks, (nodes, drawn) => {
       const all = drawn.map(({ id, gpus, ...fields }) => waiting(String(id), fields, { gpus }))
-      const { turns: given } = placeWaitingTasks(
-        all,
-        [candidate('here', { self: true }), ...nodes],
-        OPEN,
-        new Map(),
-      )
+      const given = placeWaitingTasks(all, [candidate('here', { self: true }), ...nodes], OPEN, new Map())
       for (const node of nodes) {
         const taken = given.filter(({ choice }) => choice.surface !== 'none' && choice.nodeId === node.nodeId)
         const sum = taken.reduce((total, { waiting: one }) => total + (one.task.resources.gpus ?? 0), 0)
@@ -137,8 +118,8 @@ test('no round gives a GPU to two tasks, and what it decides does not depend on 
 describe('a task that needs two machines', () => {
   const group = (id: string, waitedMs: number): TaskAwaitingPlacement =>
     waiting(id, { waitedMs, task: { ...needing({}, id), group: { size: 2 } } })
-  const free = (name: string): Candidate => withGpus(name, [gpu(name)], { joinsGroups: true })
-  const busy = withGpus('desk', [gpu('d', { state: 'leased' })], { joinsGroups: true })
+  const free = (name: string): Candidate => withGpus(name, [gpu(name)])
+  const busy = withGpus('desk', [gpu('d', { state: 'leased' })])
 
   test('takes the GPUs of both', () => {
     expect(turns([group('1', 9), waiting('2')], [free('attic'), free('desk')])[1]).toBe('2 -')
@@ -150,9 +131,8 @@ describe('a task that needs two machines', () => {
     expect(turns([group('2', 9), waiting('1', { task })], nodes)).toEqual(['2 -', '1 attic'])
   })
 
-  test('leaves a free machine to smaller tasks, until it has waited for long', () => {
+  test('leaves a free machine to smaller tasks', () => {
     const nodes = [free('attic'), busy]
     expect(turns([group('1', 9), waiting('2')], nodes)).toEqual(['1 -', '2 attic'])
-    expect(turns([group('1', LIMITS.passedOverMsMax), waiting('2')], nodes)).toEqual(['1 -', '2 -'])
   })
 })

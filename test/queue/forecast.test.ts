@@ -2,7 +2,7 @@
 
 import { afterEach, expect, test, vi } from 'vitest'
 import { VirtualSteps } from '../../simulations/world/virtual-steps.ts'
-import { PROTOCOL_FEATURES, Random, type Resources } from '../../src/base/index.ts'
+import { Random, type Resources } from '../../src/base/index.ts'
 import type { RunRequest } from '../../src/node/control/index.ts'
 import type { Submission } from '../../src/node/submitter/submission.ts'
 import { describeOutlook, forecastQueue, outlookSchema } from '../../src/queue/index.ts'
@@ -31,7 +31,6 @@ async function start(
       speed,
     }))
     gpus.onChanged = () => node.gpusChanged()
-    mesh.facts.set(name, { features: [...Object.keys(PROTOCOL_FEATURES), 'option:gpu_model'] })
     const run = executor.run.bind(executor)
     executor.run = (spec, onOutput) => {
       const factor = scale(Number(spec.env['SLOWDOWN'] ?? 1), Number(spec.env['POPULI_ARRAY_INDEX'] ?? 0))

@@ -142,7 +142,6 @@ class Mesh {
       readOverbooking: () => undefined,
       listFailingWorkers: () => new Map(),
       findNodeRecord: () => undefined,
-      lacksFeature: () => false,
       nameOf: (id) => id,
     }
   }
@@ -247,7 +246,7 @@ describe('an array with --share-gpu on a card of 24 GiB', () => {
     [8, 64, 500, undefined],
   ])('with %i cores, %i GiB and a peak of %i MiB gives a member %s cores', (cores, gib, peakMib, share) => {
     const capacity = {
-      ...{ isCounted: true, isContested: false, isOnBattery: false, reservingTasks: 0, plainTasks: 0 },
+      ...{ isContested: false, isOnBattery: false, reservingTasks: 0, plainTasks: 0 },
       ...{ otherUse: ZERO_RESOURCES, reserved: ZERO_RESOURCES, overbooked: ZERO_RESOURCES },
       total: { cores, memoryMib: gib * GIB },
     }

@@ -2,7 +2,7 @@
  * Runs the pure queue from a script, and prints every effect. Tasks are real state machines. A line `----` separates each command
  * from its output. The commands:
  *
- *     worker NAME [gpus=N] [cores=N] [old] [asleep] [serving]   adds a worker, or replaces its record; `old` has no queue for GPUs
+ *     worker NAME [gpus=N] [cores=N] [asleep] [serving]   adds a worker, or replaces its record
  *     submit ID [gpus=N] [cores=N] [image=I] [name=N] [session=S] [queue=MODE] [priority=N] [deadline=MS] [no-wait]
  *     array ID size=N [OPTIONS] | member ARRAY                  submits an array; makes its next member, with the next id
  *     scan | wait MS | queue | stop
@@ -130,17 +130,15 @@ export class QueueTranscript {
       readOverbooking: () => undefined,
       listFailingWorkers: () => new Map(),
       findNodeRecord: (id) => this.workers.get(id)?.record,
-      lacksFeature: () => false,
       nameOf: (id) => this.nameOf(id),
     }
   }
 
-  private setWorker(name: string, { gpus, cores = '8', old, asleep, serving }: Options): void {
+  private setWorker(name: string, { gpus, cores = '8', asleep, serving }: Options): void {
     const use = serving ? ({ state: 'withheld', reason: 'gpu_serving' } as const) : {}
     const devices = Array.from({ length: Number(gpus ?? 0) }, (_, at) => gpu(`${name}-${at}`, use))
     const node = withGpus(name, devices, {
       capacity: {
-        isCounted: true,
         total: { cores: Number(cores), memoryMib: 65_536 },
         otherUse: ZERO_RESOURCES,
         reserved: ZERO_RESOURCES,
@@ -150,10 +148,9 @@ export class QueueTranscript {
         isContested: false,
         isOnBattery: false,
       },
-      knowsImages: true,
       ...(asleep && { status: 'dead', connected: false, sleep: { state: 'asleep', notice: 'asleep' } }),
     })
-    const record = (gpus && !old ? { gpus_held: [] } : {}) as unknown as NodeRecord
+    const record = (gpus ? { gpus_held: [] } : {}) as unknown as NodeRecord
     const machine = node.machine && { ...node.machine, engine: 'podman' }
     this.workers.set(node.peer, { node: { ...node, machine }, record })
   }

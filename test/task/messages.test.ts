@@ -21,11 +21,13 @@ describe('task messages', () => {
       }
       return 'accepted'
     }
-    expect(codeOf(() => decodeTaskMessage(encode({ type: 'remote_task_dance' })))).toBe('wire.unknown_type')
+    expect(codeOf(() => decodeTaskMessage(encode({ type: 'remote_task_dance' })))).toBe('wire.malformed')
     expect(codeOf(() => decodeTaskMessage(encode({ type: 'remote_task_cancel' })))).toBe('wire.malformed')
     expect(codeOf(() => decodeTaskMessage(new Uint8Array([0xff, 0x00])))).toBe('wire.malformed')
     for (const payload of ['', '{', '{}', '{"task_description":"x","command":{"argv":[],"env":{}}}']) {
-      expect(codeOf(() => parseOfferEnvelope({ ...envelope(L1), payload }, HOME, NOW))).toBe('wire.malformed')
+      expect(codeOf(() => parseOfferEnvelope({ ...envelope(L1), payload }, HOME, NOW.boot))).toBe(
+        'wire.malformed',
+      )
     }
   })
 
@@ -39,14 +41,14 @@ describe('task messages', () => {
       NOW.wall,
     )
     if (message.type !== 'remote_task_envelope') expect.fail('no envelope')
-    expect(parseOfferEnvelope(message, HOME, NOW)).toMatchObject({ resources })
+    expect(parseOfferEnvelope(message, HOME, NOW.boot)).toMatchObject({ resources })
     expect(JSON.parse(message.payload)).toMatchObject({ session_id: 'paper' })
-    expect(parseOfferEnvelope(envelope(L1), HOME, NOW).resources).toBeUndefined()
+    expect(parseOfferEnvelope(envelope(L1), HOME, NOW.boot).resources).toBeUndefined()
   })
 
   it('are refused when the resources make no sense', () => {
     const work = { task_description: 'x', command: { argv: ['x'], env: {} } }
     const payload = JSON.stringify({ ...work, resources: { gpus: -1 } })
-    expect(() => parseOfferEnvelope({ ...envelope(L1), payload }, HOME, NOW)).toThrow('resources.gpus')
+    expect(() => parseOfferEnvelope({ ...envelope(L1), payload }, HOME, NOW.boot)).toThrow('resources.gpus')
   })
 })

@@ -49,7 +49,5 @@ export class WorkerScript {
 }
 
 export function offer(fields: Partial<Envelope> = {}): WorkerScript {
-  return new WorkerScript(
-    parseOfferEnvelope({ ...envelope(L1), ...fields }, HOME, { wall: unixMs(1), boot: bootMs(1) }),
-  )
+  return new WorkerScript(parseOfferEnvelope({ ...envelope(L1), ...fields }, HOME, bootMs(1)))
 }

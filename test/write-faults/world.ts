@@ -3,7 +3,7 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { CodedError, type PeerId, PROTOCOL_FEATURES, present, Random } from '../../src/base/index.ts'
+import { CodedError, type PeerId, present, Random } from '../../src/base/index.ts'
 import { anywhereFeature } from '../../src/features/anywhere/index.ts'
 import { filesFeature } from '../../src/features/files/index.ts'
 import { SamePath } from '../../src/features/files/node/same-path/same-path.ts'
@@ -16,7 +16,7 @@ import { CORE_CALLS } from '../../src/node/control/index.ts'
 import type { Host, NodeFeature } from '../../src/node/host.ts'
 import { CoreControlHandlers } from '../../src/node/local/local-control.ts'
 import type { MeshNodeInit } from '../../src/node/mesh/mesh-node.ts'
-import { allTaskOptions, requiredFeature } from '../../src/node/task-options/index.ts'
+import { allTaskOptions } from '../../src/node/task-options/index.ts'
 import { TEST_CONFIG, VirtualMesh, type VirtualNode } from '../node/support/virtual-mesh.ts'
 import { type Command, runCommandsOn } from './commands.ts'
 import type { DiskCall } from './disk-calls.ts'
@@ -83,15 +83,10 @@ export class World {
   async start() {
     mkdirSync(this.folder)
     runFilesProcessesIn(this)
-    const features = [
-      ...Object.keys(PROTOCOL_FEATURES),
-      ...TASK_OPTIONS.flatMap((one) => requiredFeature(one) ?? []),
-    ]
     await VirtualMesh.start(MACHINES, CONFIG, {}, {}, {}, (mesh) => {
       this.mesh = mesh
       mesh.net.factsOf = () => ({ path: 'lan', remoteAddress: '127.0.0.1' })
       mesh.beforeStart = (node, init) => this.addFeatures(node, init)
-      for (const name of MACHINES) mesh.facts.set(name, { features: [...new Set(features)] })
     })
     Date.now = () => realNow() + this.time.now()
     this.time.whenIdle = () => this.runCalls()

@@ -235,8 +235,6 @@ export class RunSession {
       case 'result':
         // With a terminal, the result is printed later, after the local terminal has been restored.
         return this.options.terminal === undefined ? this.tellResult() : undefined
-      case 'input-unused':
-        return
       default:
         return unreachable(event)
     }

@@ -76,7 +76,6 @@ export function findTaskFailureHint(task: TaskView, typed?: readonly string[]): 
   if (
     reason === 'out_of_memory' ||
     reason === 'engine_missing' ||
-    reason === 'images_missing' ||
     reason === 'mount_missing' ||
     isLimitBlocker(reason)
   )

@@ -23,7 +23,7 @@ const guestsSchema = z.lazy(() =>
       }),
     ),
     /** The machines with the role worker. A trusted one gets this machine's secrets without being named. */
-    workers: optional(list(z.object({ nodeId: nodeIdField, isTrusted: z.boolean() }))),
+    workers: list(z.object({ nodeId: nodeIdField, isTrusted: z.boolean() })),
   }),
 )
 export type GuestsView = z.infer<typeof guestsSchema>

@@ -15,7 +15,6 @@ export const idleFeature = defineFeature({
       field: 'demand.resources.idle_timeout',
       entries: ['run', 'submit', 'shell', 'mcp'],
       kind: durationKind({ minMs: LIMITS.idleTimeoutMsMin, maxMs: LIMITS.commandTimeoutMsMax }),
-      since: '0.7',
     },
   ],
 })

@@ -9,7 +9,7 @@ export interface FacadeConfig {
   /** Whether legacy clients may join and send heartbeats. */
   readonly join: boolean
   /** Whether other local accounts may use legacy routes without a token. `undefined`: depends on the version that created the data directory. */
-  readonly otherAccounts: boolean | undefined
+  readonly otherAccounts: boolean
   readonly scopeId: string | undefined
   readonly bodyBytesMax: number
   readonly staleAfterMs: number

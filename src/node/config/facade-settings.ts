@@ -62,13 +62,12 @@ export const FACADE_SETTINGS = {
     olderOnlyTurnsOff: true,
     doc: 'Whether legacy clients may join and send heartbeats here. Machines with an invite can join either way.',
   }),
-  facadeOtherAccounts: defineSetting<boolean | undefined>({
+  facadeOtherAccounts: defineSetting<boolean>({
     key: 'facade.otherAccounts',
     env: ['POPULI_FACADE_OTHER_ACCOUNTS'],
     flag: 'facade-other-accounts',
     kind: onOffKind,
-    default: undefined,
-    defaultText: 'false, and true in a data directory that version 0.1 or 0.2 has made',
+    default: false,
     doc: 'Whether other accounts of this machine may use the legacy routes while no token is set. The account of the node and root always may.',
   }),
   facadeScopeId: defineSetting<string | undefined>({

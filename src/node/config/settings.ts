@@ -516,7 +516,7 @@ export const SETTINGS = {
     kind: folderKind,
     default: undefined,
     defaultText: 'the home folder of the account that runs the node',
-    doc: 'Folder on this machine in which commands start when their task has no `--cwd`. Version 0.1 used the folder in which the node was started, which is `.` here.',
+    doc: 'Folder on this machine in which commands start when their task has no `--cwd`. `.` is the folder in which the node was started.',
   }),
 
   logLevel: defineSetting<LogLevel>({

@@ -32,7 +32,7 @@ type Kind = 'file' | 'folder' | 'socket'
  */
 const PARTS: readonly (readonly [folder: string, names: RegExp, kind: Kind, access: number])[] = [
   ['', /^(db|output|events|exec)$/, 'folder', USE],
-  ['', /^(populi\.toml|identity\.key|scope-root\.key|identity\.cbor|db\.mark|db\.format)$/, 'file', READ],
+  ['', /^(populi\.toml|identity\.key|identity\.cbor|db\.mark|db\.format)$/, 'file', READ],
   ['', /^db\.mark\.new$/, 'file', CHANGE],
   ['', /^control\.sock$/, 'socket', CHANGE],
   ['db', /^(CURRENT|MANIFEST-\d+|\d+\.(ldb|sst|log))$/, 'file', READ],

@@ -8,12 +8,11 @@ import { encodeProposal, type RosterEntry } from '../../authority/index.ts'
 import { CodedError, isErrorWithCode, logIndex, SystemClock, term, type UnixMs } from '../../base/index.ts'
 import { Refused, type Setting, type SettingsContributor } from '../../base/values/index.ts'
 import { bootstrapLog } from '../../raft/index.ts'
-import { type MetaStore, type NodeStores, openStores, removeStores } from '../../store/index.ts'
+import { type NodeStores, openStores, removeStores } from '../../store/index.ts'
 import {
   allSettings,
   type ConfigFlags,
   checkInitialSettings,
-  type FullNodeConfig,
   loadConfig,
   readConfigFile,
   SETTINGS,
@@ -33,7 +32,6 @@ import {
   verifyCredentialSignature,
 } from '../identity/index.ts'
 import { saveRoster } from '../members/roster-store.ts'
-import { saveGuestShares, saveTrustedSubmitters } from '../members/trust-store.ts'
 import { checkDataDirAccess } from './folder-access.ts'
 
 export type MadeFolder = OwnMembership
@@ -191,9 +189,6 @@ async function withFreshStores(
       stores.meta,
       identity.roster.map((peer) => rosterEntryOf(identity, peer)),
     )
-    await markOwnAccountOnly(stores.meta)
-    await saveTrustedSubmitters(stores.meta, [])
-    await saveGuestShares(stores.meta, [])
     await work(stores)
   } finally {
     await stores.close()
@@ -237,15 +232,3 @@ async function writeFoundation(stores: NodeStores, identity: Identity, atUnixMs:
     entries: [...first.entries, { index: logIndex(2), term: term(1), kind: 'command', data }],
   })
 }
-
-const OWN_ACCOUNT_ONLY_KEY = 'own-account-only'
-
-/**
- * Marks a new data directory so that only the node's OS user may use legacy routes without a token. Directories from before 0.3 lack the
- * mark, and allow all users.
- */
-const markOwnAccountOnly = (meta: MetaStore): Promise<void> =>
-  meta.put(OWN_ACCOUNT_ONLY_KEY, Uint8Array.of(1))
-
-export const allowsOtherOsUsers = ({ facade }: FullNodeConfig, meta: MetaStore): boolean =>
-  facade.otherAccounts ?? meta.get(OWN_ACCOUNT_ONLY_KEY) === undefined

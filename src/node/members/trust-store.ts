@@ -8,9 +8,9 @@ const KEY = 'trusted-submitters'
 
 const peerSchema = z.string().transform((text): PeerId => parsePeerId(text))
 
-/** Loads the submitters whose tasks run without a sandbox. Returns `undefined` if the data directory predates sandboxing. */
-export const loadTrustedSubmitters = (meta: MetaStore, logger: Logger): readonly PeerId[] | undefined =>
-  meta.get(KEY) && loadSavedItems(meta, KEY, peerSchema, 'trusted submitter', logger)
+/** Loads the submitters whose tasks run without a sandbox. */
+export const loadTrustedSubmitters = (meta: MetaStore, logger: Logger): readonly PeerId[] =>
+  loadSavedItems(meta, KEY, peerSchema, 'trusted submitter', logger)
 
 export const saveTrustedSubmitters = (meta: MetaStore, peers: readonly PeerId[]): Promise<void> =>
   meta.put(KEY, encode([...peers]))
@@ -27,16 +27,15 @@ const SHARES_KEY = 'guest-shares'
 
 const guestShareSchema = z.object({
   peer: peerSchema,
-  /** Names from `[paths]`. Only a guest from before version 0.4 has `all`. */
-  paths: z.union([z.literal('all'), z.array(z.string()).readonly()]),
+  /** Names from `[paths]`. */
+  paths: z.array(z.string()).readonly(),
   privateFiles: z.boolean(),
   hostNetwork: z.boolean(),
 })
 export type GuestShare = z.infer<typeof guestShareSchema>
 
-/** Returns `undefined` if the data directory predates `populi guests share`. */
-export const loadGuestShares = (meta: MetaStore, logger: Logger): readonly GuestShare[] | undefined =>
-  meta.get(SHARES_KEY) && loadSavedItems(meta, SHARES_KEY, guestShareSchema, 'share of a guest', logger)
+export const loadGuestShares = (meta: MetaStore, logger: Logger): readonly GuestShare[] =>
+  loadSavedItems(meta, SHARES_KEY, guestShareSchema, 'share of a guest', logger)
 
 export const saveGuestShares = (meta: MetaStore, shares: readonly GuestShare[]): Promise<void> =>
   meta.put(SHARES_KEY, encode([...shares]))

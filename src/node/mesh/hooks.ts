@@ -17,6 +17,7 @@ import type { TaskResults, TaskSnapshots } from '../submitter/submission.ts'
 import type { SubmitterContext } from '../submitter/submitter-context.ts'
 import type { TaskSecretStore } from '../submitter/task-secrets.ts'
 import type { AttemptStep, StepInit } from '../worker/steps/step.ts'
+import type { UpgradeReattachState } from '../worker/surviving-attempts.ts'
 import type { Executor, IdleCopies } from '../worker/worker-context.ts'
 
 export interface Hooks {
@@ -94,6 +95,7 @@ export interface Hooks {
   readonly rankCommand?: SubmitterContext['rankCommand']
   /** Whether a rollout keeps the task from other machines. */
   readonly isOutsideCanary?: QueueView['isOutsideCanary']
+  readonly upgradeReattachState?: UpgradeReattachState
   readonly sleepers?: WakeableMachines
   /** Lets a feature take this machine offline: while `isCut` is true, the node neither listens nor dials. */
   readonly absence?: { readonly isCut: boolean; warnings(): readonly CodedError[] }

@@ -26,7 +26,6 @@ import type { LeftoverExecution } from '../../exec/index.ts'
 import {
   findNewWorkBlocker,
   hasUnreliableClock,
-  isFrozen,
   type NodeRecord,
   resolveMembershipPreset,
 } from '../../membership/index.ts'
@@ -509,9 +508,7 @@ export class MeshNode {
       sleptMs: this.absences.recentMs,
       stopBudget: { graceMs: config.stopGraceMs, proofMs: TERMINATION_PROOF_MS },
       adminState: () => this.orders.adminState(identity.peerId),
-      ignoresFreeze: (peer) =>
-        isFrozen(this.orders.adminState(identity.peerId), config.fleetRole) &&
-        this.features.lacks(peer, 'fleet'),
+      upgradeState: (state) => this.hooks.one('upgradeReattachState')?.(state),
       isAdmin: (peer) => this.init.registry.isAdmin(peer),
       scope: identity.scopeId,
     })
@@ -535,7 +532,6 @@ export class MeshNode {
       rpc: this.rpc,
       meta: this.init.stores.meta,
       runningFor: (submitter) => this.worker.runningFor(submitter),
-      features: this.features,
       isDiskOlder: () => this.disks.reason === 'older',
     })
   }
@@ -561,7 +557,6 @@ export class MeshNode {
       },
       onForgotten: (records) => Promise.all(this.hooks.all('onTasksForgotten').map((tell) => tell(records))),
       queue: this.queue,
-      features: this.features,
       runsSchedulesOf: (author) => this.hooks.all('runsSchedulesOf').some((runs) => runs(author)),
       folders: () => this.hooks.one('folders'),
       results: () => this.hooks.one('results'),

@@ -9,7 +9,6 @@ import { mayTaskRunOn } from '../../queue/index.ts'
 import type { RaftCore } from '../../raft/index.ts'
 import { type BindDecision, decideBindCause, needsNewPlacement, type TaskRecord } from '../../task/index.ts'
 import type { AuthorityDriver } from '../authority/authority-driver.ts'
-import type { FeatureGate } from '../authority/feature-gate.ts'
 import type { MemberRegistry } from '../members/member-registry.ts'
 import type { MembershipDriver } from '../members/membership-driver.ts'
 import type { RoleChecker } from '../roles/role-checker.ts'
@@ -34,7 +33,6 @@ interface BinderInit extends Pick<SubmitterContext, 'config' | 'transport' | 'sc
 interface BinderParts {
   readonly core: Pick<RaftCore, 'status'>
   readonly authority: Pick<AuthorityDriver, 'leader'>
-  readonly features: Pick<FeatureGate, 'knows'>
   readonly membership: Pick<MembershipDriver, 'member' | 'isReachable'>
   readonly queue: Pick<QueueDriver, 'view'>
   readonly rights: Pick<RoleChecker, 'role'>
@@ -73,10 +71,8 @@ export class TaskBinder {
   }
 
   canBind({ mayBind }: Pick<TaskRecord, 'mayBind'>, worker: PeerId): boolean {
-    const { features, membership } = this.node
-    if (mayBind !== true || !this.init.config.bindsTasks || !features.knows(worker, 'bound_tasks'))
-      return false
-    return membership.member(worker)?.record?.needs_leases !== true
+    if (mayBind !== true || !this.init.config.bindsTasks) return false
+    return this.node.membership.member(worker)?.record?.needs_leases !== true
   }
 
   /** Whether a quorum is unreachable, so that waiting for a leader is pointless. False on a node that does not follow the log. */

@@ -6,20 +6,13 @@ import {
   addAmounts,
   GPU_KINDS,
   type GpuKind,
-  LIMITS,
   type PeerId,
   REASONS,
   type Reason,
   type ResourceAmount,
   ZERO_RESOURCES,
 } from '../../base/index.ts'
-import {
-  findNewWorkBlocker,
-  hasUnreliableClock,
-  isFrozen,
-  type NodeRecord,
-  supportsProtocolFeature,
-} from '../../membership/index.ts'
+import { findNewWorkBlocker, hasUnreliableClock, isFrozen, type NodeRecord } from '../../membership/index.ts'
 import type {
   Candidate,
   Capacity,
@@ -27,7 +20,6 @@ import type {
   MachineCapabilities,
   MachineSleepState,
 } from '../../placement/index.ts'
-import type { FeatureGate } from '../authority/feature-gate.ts'
 import type { NodeConfig } from '../config/index.ts'
 import { listNodeRecordGpus } from '../devices/recorded-gpu.ts'
 import { ALL_DEVICES_PLACEHOLDER } from '../devices/withheld-devices.ts'
@@ -67,7 +59,7 @@ export interface CandidateParts {
   readonly links: PeerLinkMonitor
   readonly worker: Worker
   readonly orders: OrdersDriver
-  readonly features: FeatureGate
+  readonly otherProtocols?: { describe(peer: PeerId): string | undefined }
   describeMissingPath(peer: PeerId): string | undefined
 }
 
@@ -75,7 +67,7 @@ export function buildPlacementCandidates(
   { config, transport, registry, functions, traits, hooks }: CandidateInit,
   node: CandidateParts,
 ): readonly Candidate[] {
-  const { membership, links, worker, orders, features } = node
+  const { membership, links, worker, orders } = node
   const [sleepers, trustedWorkers] = [hooks.one('sleepers'), hooks.one('trustedWorkers')?.()]
   const isGuestElsewhere = registry.roleOf(transport.self) === 'submitter'
   return membership.members().map((member): Candidate => {
@@ -93,8 +85,7 @@ export function buildPlacementCandidates(
       barredBy: findNewWorkBlocker(adminState),
       connected: self || transport.canReach(peer),
       missingPath: node.describeMissingPath(peer),
-      // A machine not seen since this node started has an unknown version. Assume it is current, so that tasks may wait for it.
-      isOutdated: member.record !== undefined && !features.canReadState(peer),
+      otherProtocol: node.otherProtocols?.describe(peer),
       isSubmitter: registry.roleOf(peer) === 'submitter',
       ...(registry.roleOf(peer) === 'worker' && { hasWorkerRole: true }),
       ...(trustedWorkers?.includes(peer) && { isTrusted: true }),
@@ -103,17 +94,8 @@ export function buildPlacementCandidates(
       remoteExecute: record?.remote_execute === true,
       isRemoteOff: record?.remote_off === true,
       runningTasks: self ? worker.running : (record?.running_tasks ?? 0),
-      commandBytesMax:
-        self || supportsProtocolFeature(record, 'large_commands')
-          ? LIMITS.commandBytesMax
-          : LIMITS.commandBytesOldMax,
-      hasTerminals: self || supportsProtocolFeature(record, 'terminals'),
-      joinsGroups: self || supportsProtocolFeature(record, 'groups'),
       hasUnreliableClock: hasUnreliableClock(record),
       needsLeases: record?.needs_leases === true,
-      knowsImages: self || supportsProtocolFeature(record, 'images'),
-      takesSecrets: self || supportsProtocolFeature(record, 'secrets'),
-      takesFiles: self || supportsProtocolFeature(record, 'files'),
       noMount: record?.no_mount ?? undefined,
       filesFreeBytes: record?.files_room_bytes ?? undefined,
       functions: (self ? functions?.names : record?.functions) ?? [],
@@ -121,7 +103,6 @@ export function buildPlacementCandidates(
       ...(links.linkOf(peer)?.path === 'relayed' && { isRelayed: true }),
       lending: record?.lending === 'first' || record?.lending === 'last' ? record.lending : 'normal',
       ...(isFrozen(adminState, record?.fleet_role) && { onlyByName: 'frozen', lending: 'last' }),
-      reservedFor: undefined,
       ...(record === undefined && { lastGpuKinds: traits?.gpuKindsOf(peer) }),
       capacity: record && capacityOf(record, transport.self),
       machine: record === undefined ? (self ? NO_MACHINE : undefined) : readMachineFromRecord(record),
@@ -144,15 +125,13 @@ const amountOf = (recorded: { cores: number; memory_mib: number } | null | undef
 
 /** Skips the reservations of `self`, because the local count is more up to date. */
 function capacityOf(record: NodeRecord, self: PeerId): Capacity | undefined {
-  const { capacity, capabilities, other_use, on_battery } = record
-  const cores = capacity?.cores ?? capabilities.cpu_cores ?? undefined
-  if (cores === undefined) return undefined
+  const { capacity, other_use, on_battery } = record
+  if (!capacity) return undefined
   const all = record.reserved ?? []
   const others = all.filter(({ by }) => by !== abbreviatePeerId(self))
   const tasksIn = (entries: typeof all): number => entries.reduce((sum, { tasks }) => sum + tasks, 0)
   return {
-    isCounted: typeof capacity?.cores === 'number',
-    total: { ...amountOf(capacity), cores },
+    total: amountOf(capacity),
     otherUse: amountOf(other_use),
     reserved: others.map(amountOf).reduce((sum, one) => addAmounts(sum, one), ZERO_RESOURCES),
     overbooked: ZERO_RESOURCES,
@@ -215,6 +194,6 @@ export function readMachineFromRecord(record: NodeRecord): MachineCapabilities {
   return machine
 }
 
-/** Returns `reason` if it is a known reason code, otherwise `undefined`. Newer nodes may send codes that this version lacks. */
+/** Returns `reason` if it is a known reason code, otherwise `undefined`. */
 export const parseKnownReason = (reason: string | null | undefined): Reason | undefined =>
   typeof reason === 'string' && Object.hasOwn(REASONS, reason) ? (reason as Reason) : undefined

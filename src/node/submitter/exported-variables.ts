@@ -32,7 +32,7 @@ export function openExported(
   return Object.fromEntries(names.map((name) => [name, values[name] ?? '']))
 }
 
-/** The command as a worker gets it. One before version 0.7 takes the values like those of `--env`. */
+/** The command as a worker gets it. */
 export const addExportedValues = (command: Command, values: SecretValues): Command =>
   Object.keys(values).length === 0
     ? command

@@ -3,7 +3,6 @@
 import { CodedError, isEndless, type TaskId, toCodedError } from '../../base/index.ts'
 import { formatDuration } from '../../base/values/index.ts'
 import { type Attempt, attemptKey, isGroupRankWork, isSameAttempt } from '../../task/index.ts'
-import type { FeatureGate } from '../authority/feature-gate.ts'
 import type { LimitsRequest } from '../control/views/task-view.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import { type Scheduler, sleep } from '../transport/ports.ts'
@@ -18,7 +17,6 @@ const AGAIN_MS = 100
 interface LimitChangeParts {
   readonly submitter: Submitter
   readonly rpc: Pick<Rpc, 'request'>
-  readonly features: Pick<FeatureGate, 'lacks'>
 }
 
 /**
@@ -74,7 +72,7 @@ function checkRequest({ task: { record }, isEnded }: Submission, { timeoutMs, at
 
 /** @returns `ending`, or why the worker does not take the limit. `undefined` if it does, or if no worker has the task. */
 async function askWorker(
-  { rpc, features }: LimitChangeParts,
+  { rpc }: LimitChangeParts,
   scheduler: Scheduler,
   { task }: Submission,
   change: { readonly timeoutMs: number; readonly isTrial: boolean },
@@ -84,7 +82,6 @@ async function askWorker(
     now?.mayExecute === true && isSameAttempt(now, attempt ?? now) && task.record.endedUnixMs === undefined
   if (!isUnderWay(attempt)) return undefined
   const { peer, nodeId } = attempt
-  if (features.lacks(peer, 'mutable_timeouts')) return `its worker ${nodeId} is older than 0.7`
   const request = { ...change, attempt: attemptKey(idempotencyKey, attempt) }
   const untilMs = scheduler.now() + ANSWER_MS
   let reply: TimeoutReply
@@ -102,7 +99,7 @@ async function askWorker(
     accepted: undefined,
     ending: 'ending',
     unknown: `its worker ${nodeId} does not have it`,
-    outdated: `${nodeId} has started it before its update to 0.7`,
+    fixed: `${nodeId} has started it before its upgrade`,
     exceeded: `a time limit counts from the start, and its command on ${nodeId} has run for more than ${formatDuration(change.timeoutMs)}`,
   }[reply]
 }

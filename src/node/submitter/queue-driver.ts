@@ -18,7 +18,6 @@ import {
   EMPTY_QUEUE,
   type GpuClaimInput,
   listOpenPreparations,
-  NO_ANSWER,
   type PlacementFilter,
   type Preparation,
   planPlaceholder,
@@ -85,7 +84,7 @@ export class QueueDriver {
   /** The argument of the functions in `src/queue`. Do not keep it across an `await`. */
   view(): QueueView {
     const { config, clock, scheduler, hooks } = this.init
-    const { submitter, membership, features, rpc } = this.node
+    const { submitter, membership, rpc } = this.node
     return {
       state: this.state,
       time: { wall: clock.wall(), boot: clock.now() },
@@ -103,7 +102,6 @@ export class QueueDriver {
       readOverbooking: (array) => submitter.overbookingOf(array),
       listFailingWorkers: (array) => submitter.listAvoidedBy(array),
       findNodeRecord: (peer) => membership.member(peer)?.record,
-      lacksFeature: (peer, feature) => features.lacks(peer, feature),
       nameOf: rpc.nameOf,
     }
   }
@@ -213,10 +211,9 @@ export class QueueDriver {
   }
 
   private async pollClaims({ peer, line }: Extract<QueueEffect, { type: 'send-claims' }>): Promise<void> {
-    const reply = await this.node.rpc
+    const answer = await this.node.rpc
       .request(peer, CLAIM_CAPACITY_RPC, { claims: line.claims, ...line.answer }, 2 * CLAIM_POLL_MS)
       .catch(() => undefined)
-    const answer = Array.isArray(reply) ? { ...NO_ANSWER, ready: reply } : reply
     this.apply({ type: 'claims', peer, line, answer })
   }
 

@@ -124,7 +124,7 @@ export function buildRetryRequest(
       alsoIfThere: folder.also,
       keep: folder.keep,
       deletes: folder.deletes,
-      ...(folder.followsEdits && { followsEdits: true }),
+      ...(folder.followsChanges && { followsEdits: true }),
       ...(folder.head && { head: true }),
       ...(files?.watch && { watch: files.watch }),
       ...(files?.shared && { isShared: true }),

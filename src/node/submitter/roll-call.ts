@@ -26,8 +26,7 @@ const RUNNING_TASKS = peerRequest('worker.tasks', {
   output: z.array(z.number()).max(2 * (LIMITS.workerTasksMax + LIMITS.workerReservationsMax)),
 })
 
-interface RollCallInit
-  extends Pick<SubmitterContext, 'rpc' | 'transport' | 'scheduler' | 'features' | 'fatal'> {
+interface RollCallInit extends Pick<SubmitterContext, 'rpc' | 'transport' | 'scheduler' | 'fatal'> {
   readonly registry: Pick<MemberRegistry, 'list' | 'isAdmitted' | 'nameOf' | 'roleOf'>
   readonly meta: MetaStore
   /** The ids of the tasks that the local worker runs for `submitter`. */
@@ -91,12 +90,12 @@ export class RecoveredTaskRollCall {
         (peer) =>
           peer !== transport.self && registry.isAdmitted(peer) && registry.roleOf(peer) !== 'submitter',
       )
-    const mayRunIt = (peer: PeerId): boolean =>
-      !this.init.features.lacks(peer, 'bound_tasks') && this.running.get(peer)?.has(Number(task)) !== false
+    const mayRunIt = (peer: PeerId): boolean => this.running.get(peer)?.has(Number(task)) !== false
     await Promise.all(workers.filter((peer) => connected.includes(peer) && mayRunIt(peer)).map(this.ask))
     this.observe()
     const open = workers.filter(mayRunIt)
-    if (this.isRestored && workers.every((peer) => this.hasNothing(peer))) this.setRestored(false)
+    if (this.isRestored && workers.every((peer) => this.running.get(peer)?.size === 0))
+      this.setRestored(false)
     const awaited = open.filter(
       (peer) => this.isRestored || this.running.has(peer) || connected.includes(peer),
     )
@@ -104,10 +103,6 @@ export class RecoveredTaskRollCall {
     const names = awaited.map((peer) => registry.nameOf(peer)).join(' and ')
     const why = this.isRestored ? ', because the data directory of this node is an older copy' : ''
     return `waiting for ${names} to confirm that no other attempt of the task runs there${why}`
-  }
-
-  private hasNothing(peer: PeerId): boolean {
-    return this.init.features.lacks(peer, 'bound_tasks') || this.running.get(peer)?.size === 0
   }
 
   /**

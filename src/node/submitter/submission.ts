@@ -365,10 +365,9 @@ export class Submission {
   /** Cancels the task because its reader has disconnected. An interrupted command keeps its grace period to save its work. */
   abandon(): void {
     this.leave()
-    const { work, state, attempt, isInterrupted } = this.task.record
+    const { work, state, isInterrupted } = this.task.record
     // Only the worker knows whether something runs in a terminal.
-    const isOpen = hasTerminal(work) && state === 'running'
-    if (isOpen && attempt && !this.context.features.lacks(attempt.peer, 'idle_terminals'))
+    if (hasTerminal(work) && state === 'running')
       this.sendTerminalMessage({ type: 'remote_task_window', columns: 0, rows: 0, is_closed: true })
     else if (isInterrupted !== true) this.cancel()
   }
@@ -605,11 +604,8 @@ export class Submission {
   }
 
   private giveInput(to: Attempt): void {
-    const { peer, nodeId } = to
-    const { link, features } = this.context
-    // Skip the check for terminals: they are placed only on workers that support input, and after a restart the worker's record may be missing.
-    if (!hasTerminal(this.task.record.work) && features.lacks(peer, 'command_input'))
-      return void this.reader.say({ type: 'input-unused', node: nodeId })
+    const { peer } = to
+    const { link } = this.context
     const attempt = buildAttemptIdFields(this.task.record.idempotencyKey, to)
     this.input?.begin((piece) => link.send(peer, { type: 'remote_task_input', ...attempt, ...piece }))
   }

@@ -12,7 +12,6 @@ import type {
 } from '../../task/index.ts'
 import { attemptLabel, readAttemptName } from '../../task/index.ts'
 import type { AuthorityClient } from '../authority/authority-client.ts'
-import type { FeatureGate } from '../authority/feature-gate.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { EventRecorder } from '../events/event-sources.ts'
 import type { Identity } from '../identity/index.ts'
@@ -63,7 +62,6 @@ export interface SubmitterContext {
     place(record: TaskRecord, refused: readonly PeerId[], shortage?: WorkerResourceShortage): SubmitterEvent
     changed(): void
   }
-  readonly features: FeatureGate
   readonly runsSchedulesOf: (author: PeerId) => boolean
   readonly secrets: () => TaskSecretStore
   /** Replaces the command of one rank of a group, before it is sent to its node. */

@@ -50,7 +50,6 @@ import { buildBatchTaskFields, type NewTask } from './new-task.ts'
 import { isReplaceable } from './repeated-task.ts'
 import { Submission, type SubmissionContext } from './submission.ts'
 import { PEER_CONNECT_GRACE_MS } from './submitter-context.ts'
-import { checkReportedDatasets } from './task-datasets.ts'
 import type { TaskIdGenerator } from './task-ids.ts'
 import { isBackgroundPool, type TaskPool, TaskPools } from './task-pools.ts'
 import type { RunEventListener } from './task-reader.ts'
@@ -187,7 +186,7 @@ export class Submitter {
           deletes: folder.deletes,
           keep: folder.keep,
           ...(folder.snapshot && { snapshot: folder.snapshot }),
-          ...(folder.followsEdits && { followsEdits: true, followsChanges: true }),
+          ...(folder.followsEdits && { followsChanges: true }),
           ...(folder.head && { head: true }),
           also: [...folder.also, ...(folder.alsoIfThere ?? [])],
           ...request.folderSeen,
@@ -460,11 +459,7 @@ export class Submitter {
     // Ignore renewals of a bound attempt until the roll call settles, so a duplicate of this node cannot keep the attempt alive. The worker retries.
     const isOnlyLease = message.type === 'remote_task_renew' && attempt?.bound !== undefined
     if (!isOnlyLease || this.init.rollCall.isSettled(taskId))
-      submission.handle({
-        type: 'message',
-        from,
-        message: checkReportedDatasets(this, submission, from, message),
-      })
+      submission.handle({ type: 'message', from, message })
   }
 
   /** Answers a message about a task that is no longer in the journal, so that the worker stops and discards it too. */

@@ -1,7 +1,7 @@
 /** Records the states of data sets in the journal of a task, and of its array or group. */
 
-import { CodedError, type FixedDataset, isSameDatasetState, type PeerId } from '../../base/index.ts'
-import { addTakenDataset, failForChangedDataset, type TaskMessage } from '../../task/index.ts'
+import type { FixedDataset, PeerId } from '../../base/index.ts'
+import { addTakenDataset } from '../../task/index.ts'
 import type { Submission, SubmissionTable } from './submission.ts'
 
 /** The task whose states hold for this one: its array or group, or else the task itself. */
@@ -24,29 +24,4 @@ export function recordTakenDataset(
   if (datasets !== before) owner.handle({ type: 'datasets-taken', datasets })
   if (submission.task.record.datasets !== datasets) submission.handle({ type: 'datasets-taken', datasets })
   return datasets.find(({ name }) => name === taken.name) ?? taken
-}
-
-/** A worker of version 0.6 takes a data set as it is, and reports the state only with its result. That fails if the task has another one. */
-export function checkReportedDatasets(
-  tasks: Pick<SubmissionTable, 'get'>,
-  submission: Submission,
-  from: PeerId,
-  message: TaskMessage,
-): TaskMessage {
-  const { attempt } = submission.task.record
-  if (message.type !== 'remote_task_result' || attempt?.peer !== from || submission.isEnded) return message
-  const { outcome } = message
-  for (const read of outcome.datasets ?? []) {
-    const { name, state } = recordTakenDataset(tasks, submission, read, from)
-    if (isSameDatasetState(state, read.state) || outcome.cause !== 'exited') continue
-    const error = new CodedError('dataset.changed', {
-      node: attempt.nodeId,
-      name,
-      state,
-      cause: 'the data has changed, and that machine is too old to keep a state',
-      remedy: `install the newest populi on ${attempt.nodeId}`,
-    })
-    return { ...message, success: false, outcome: { ...outcome, ...failForChangedDataset(outcome, error) } }
-  }
-  return message
 }

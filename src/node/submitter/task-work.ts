@@ -46,7 +46,7 @@ export function buildTaskWork(
     env: { ...request.env },
     ...(Object.keys(request.secrets ?? {}).length > 0 && { secrets: { ...request.secrets } }),
     ...(request.exported && { exported: request.exported }),
-    ...(request.cwd === undefined || request.cwd === '' ? { at_home: true } : { cwd: request.cwd }),
+    ...(request.cwd && { cwd: request.cwd }),
     ...(request.timeoutMs === undefined ? {} : { timeout_ms: request.timeoutMs }),
     ...(request.input === true ? { input: true } : {}),
     ...(request.isConnection === true && { connection: true }),

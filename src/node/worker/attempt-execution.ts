@@ -83,8 +83,8 @@ interface AttemptExecutionInit {
 export class AttemptExecution {
   /** From then on, the guardian may end the command by itself. */
   isWindowClosed = false
-  /** False under the guardian of an older version, which would enforce the first limit while no node runs. */
-  isLimitMutable = true
+  /** Its guardian takes no new time limit, and would enforce the first one while no node runs. */
+  hasFixedLimit = false
   private startedAt: number | undefined
   private readonly init: AttemptExecutionInit
   private execution: Execution | undefined
@@ -161,7 +161,7 @@ export class AttemptExecution {
     const work = present(record.work, 'the work of a survivor')
     const command = present(commandOf(work), 'a command')
     const { startedAt, notices } = state
-    this.isLimitMutable = state.isLimitMutable === true
+    this.hasFixedLimit = state.hasFixedLimit === true
     this.createSteps({ purpose: 'attempt', record }).resume(state)
     const around = findEnclosingTask(context, record)
     if (output.totalBytes === 0) this.notices = notices
@@ -317,7 +317,6 @@ export class AttemptExecution {
     const state = encodeReattachState({
       record,
       startedAt,
-      isLimitMutable: true,
       gpus: context.devices.uuidsOf?.(executionIdOf(record)) ?? [],
       ...Object.assign({}, ...outputs.map(({ saved }) => saved)),
       notices: this.notices,

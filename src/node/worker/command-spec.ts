@@ -149,8 +149,7 @@ function within(
 ): Command {
   const other = around?.work && commandOf(around.work)
   if (other === undefined) return command
-  const { cwd, at_home } = command.cwd === undefined ? other : command
-  return { ...command, cwd, at_home, env: { ...adapt(other).env, ...command.env } }
+  return { ...command, cwd: command.cwd ?? other.cwd, env: { ...adapt(other).env, ...command.env } }
 }
 
 /**

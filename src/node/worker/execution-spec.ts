@@ -64,7 +64,7 @@ export function buildCommandSpec(
     executionId: executionIdOf(record),
     argv: command.argv,
     cwd: command.cwd,
-    startsAtHome: command.at_home === true,
+    startsAtHome: true,
     env: {
       ...(isShare ? env : command.env),
       ...given,

@@ -3,7 +3,7 @@
 import { z } from 'zod'
 import { LIMITS } from '../../base/index.ts'
 import {
-  claimReplySchema,
+  claimAnswerSchema,
   claimRequestSchema,
   preparationRequestSchema,
   preparationStatusSchema,
@@ -18,7 +18,7 @@ export const CLAIM_POLL_MS = 2000
 export const CLAIM_CAPACITY_RPC = peerRequest('worker.claim', {
   roles: SUBMITTING_ROLES,
   input: claimRequestSchema,
-  output: claimReplySchema,
+  output: claimAnswerSchema,
 })
 
 /** The long-poll timeout, and so the interval of progress reports. */
@@ -26,7 +26,7 @@ export const PREPARATION_POLL_MS = 500
 /** A preparation ends when its submitter has not asked for this long. */
 export const PREPARATION_SILENCE_MS = 10_000
 
-/** The first request starts the preparation. Only for a worker whose record has `gpus_held`. */
+/** The first request starts the preparation. Only for a worker with GPUs. */
 export const PREPARE_TASK_RPC = peerRequest('worker.prepare', {
   roles: SUBMITTING_ROLES,
   isIdempotent: true,
@@ -43,11 +43,11 @@ const timeoutRequestSchema = z.object({
 })
 export type TimeoutRequest = z.output<typeof timeoutRequestSchema>
 
-/** `unknown`: the offer has not arrived. `exceeded`: the command has run for longer. `outdated`: an older version has started it. */
-const timeoutReplySchema = z.enum(['accepted', 'unknown', 'ending', 'exceeded', 'outdated'])
+/** `unknown`: the offer has not arrived. `exceeded`: the command has run for longer. `fixed`: its guardian takes no new limit. */
+const timeoutReplySchema = z.enum(['accepted', 'unknown', 'ending', 'exceeded', 'fixed'])
 export type TimeoutReply = z.output<typeof timeoutReplySchema>
 
-/** Changes the time limit of an attempt, and answers when that is on disk. Needs the protocol feature `mutable_timeouts`. */
+/** Changes the time limit of an attempt, and answers when that is on disk. */
 export const CHANGE_TIMEOUT_RPC = peerRequest('worker.timeout', {
   roles: SUBMITTING_ROLES,
   isIdempotent: true,

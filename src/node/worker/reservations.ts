@@ -8,7 +8,6 @@ import {
   addAmounts,
   type ExecutionId,
   findInsufficientResource,
-  isTakenByTasks,
   LIMITS,
   type PeerId,
   type Reason,
@@ -49,7 +48,7 @@ const TOGETHER_MS = 200
 const PROMISE_MS = 15_000
 /** The time from a prepared task's turn to the start of its command, which its time limit does not count. */
 const START_MS = 1000
-/** The task id of the place that is kept for the next offer of a submitter before version 0.6, which cannot claim GPUs. */
+/** Stands for the task of a GPU that is held back for no particular one. */
 const ANY_TASK = 0
 
 /** The abbreviated peer id that identifies a submitter in node records. */
@@ -108,10 +107,7 @@ export class ResourceReservations {
 
   constructor(init: ReservationsInit) {
     this.init = init
-    init.rpc.handle(CLAIM_CAPACITY_RPC, async (request, from) => {
-      const answer = await this.claim(from, request)
-      return request.held === undefined ? answer.ready : answer
-    })
+    init.rpc.handle(CLAIM_CAPACITY_RPC, (request, from) => this.claim(from, request))
   }
 
   /** The number of attempts that hold cores. */
@@ -159,13 +155,8 @@ export class ResourceReservations {
     if (ticket === undefined) return this.findMissing(record)
     const lack = this.line.take(ticket, this.available)
     if (ticket.gpus === undefined) return lack
-    if (lack !== undefined) {
-      // On this reason, the submitter queues the task here.
-      if (lack === 'gpu_leased' && record.share !== undefined) return 'reserved_for_earlier'
-      if (isTakenByTasks(lack) && record.share === undefined && !this.line.find(record.submitter, ANY_TASK))
-        this.line.join({ ...ticket, taskId: ANY_TASK, gpus: { ...ticket.gpus, drainsElsewhere: true } })
-      return lack
-    }
+    // On this reason, the submitter queues the task here.
+    if (lack !== undefined) return lack === 'gpu_leased' ? 'reserved_for_earlier' : lack
     const refusal = devices.take(
       record,
       devices.list().filter(({ uuid }) => ticket.uuids?.includes(uuid)),
@@ -264,11 +255,7 @@ export class ResourceReservations {
     const request = this.requestOf(record)
     if (this.tickets.has(execution) || request === undefined || this.findMissing(record))
       return this.tickets.get(execution)
-    const { submitter, taskId, gpus } = request
-    const ticket = this.line.join(
-      request,
-      this.line.find(submitter, taskId) ?? (gpus && this.line.find(submitter, ANY_TASK)),
-    )
+    const ticket = this.line.join(request, this.line.find(request.submitter, request.taskId))
     this.tickets.set(execution, ticket)
     return ticket
   }
@@ -462,8 +449,6 @@ export class ResourceReservations {
     for (const ticket of tickets) {
       const isReady = position.ready.has(ticket)
       if (isReady) this.offers.get(ticket)?.()
-      // An older submitter sees the free GPU in this node's record.
-      if (isReady && !ticket.isCalled && ticket.taskId === ANY_TASK) this.dropUnlessUsed(ticket)
       ticket.isCalled = isReady || position.heldGpus.has(ticket)
     }
     for (const submitter of this.claimants.keys()) this.answer(submitter, position, false)

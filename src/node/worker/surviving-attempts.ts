@@ -18,6 +18,22 @@ interface SurvivingAttempt {
   readonly state: ReattachState
 }
 
+export type UpgradeReattachState = (state: Uint8Array) => Promise<Uint8Array | undefined> | undefined
+
+interface SurvivorsInit {
+  readonly survivors?: SurvivingCommandControl | undefined
+  readonly upgradeState?: UpgradeReattachState
+  readonly logger: Logger
+}
+
+/** A state lives in the memory of its guardian, which can outlast the migration of the data directory. */
+async function readState(bytes: Uint8Array, init: SurvivorsInit): Promise<ReattachState | undefined> {
+  const current = tryOrUndefined(() => decodeReattachState(bytes))
+  if (current !== undefined) return current
+  const upgraded = await init.upgradeState?.(bytes)
+  return upgraded && tryOrUndefined(() => decodeReattachState(upgraded))
+}
+
 const keyOf = (record: OfferRecord): string => attemptKey(record.idempotencyKey, record)
 
 /**
@@ -26,17 +42,17 @@ const keyOf = (record: OfferRecord): string => attemptKey(record.idempotencyKey,
  * @returns `surviving` in start order, so that a task precedes the shells inside it; `others` are the records without a surviving
  * command.
  */
-export function findSurvivingAttempts(
+export async function findSurvivingAttempts(
   journal: readonly OfferRecord[],
-  survivors: SurvivingCommandControl | undefined,
-  logger: Logger,
-): { surviving: SurvivingAttempt[]; others: OfferRecord[]; unreadable: SurvivingCommandState[] } {
+  init: SurvivorsInit,
+): Promise<{ surviving: SurvivingAttempt[]; others: OfferRecord[]; unreadable: SurvivingCommandState[] }> {
+  const { survivors, logger } = init
   const records = new Map(journal.map((record) => [keyOf(record), record]))
   const surviving: SurvivingAttempt[] = []
   const unreadable: SurvivingCommandState[] = []
   for (const survivor of survivors?.takeSurvivors() ?? []) {
     const { executionId, deadline } = survivor
-    const state = tryOrUndefined(() => decodeReattachState(survivor.state))
+    const state = await readState(survivor.state, init)
     if (state === undefined) {
       logger.error({ executionId }, 'a running task cannot be taken over by this version, and is ended')
       unreadable.push(survivor)

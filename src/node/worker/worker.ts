@@ -22,7 +22,6 @@ import {
   attemptKey,
   buildCancelledOfferRecord,
   copyAttemptIdFields,
-  deadlineLeftMs,
   decodeOfferRecord,
   decodeReadableRecords,
   functionCallOf,
@@ -48,7 +47,7 @@ import { OfferJournal } from './offer-journal.ts'
 import type { TimeoutReply, TimeoutRequest } from './queue-requests.ts'
 import type { ResourceReservations } from './reservations.ts'
 import type { RestartingTasks } from './restarting-tasks.ts'
-import { findSurvivingAttempts } from './surviving-attempts.ts'
+import { findSurvivingAttempts, type UpgradeReattachState } from './surviving-attempts.ts'
 import { type AttemptContext, WorkerAttempt } from './worker-attempt.ts'
 import { WorkerPreparations } from './worker-preparations.ts'
 
@@ -76,8 +75,8 @@ interface WorkerInit
   readonly reservations: ResourceReservations
   readonly restarting?: Pick<RestartingTasks, 'admit'>
   readonly limitBlockers?: readonly Reason[]
-  /** Whether this node is frozen and the submitter's version is too old to respect that. */
-  readonly ignoresFreeze?: (submitter: PeerId) => boolean
+  /** Converts the state of a command that an earlier version has started. */
+  readonly upgradeState?: UpgradeReattachState
   readonly isAdmin?: (peer: PeerId) => boolean
   /** Returns the reason if this submitter's commands need a sandbox that this machine cannot provide. */
   readonly guestRefusal?: (submitter: PeerId) => Reason | undefined
@@ -179,7 +178,7 @@ export class Worker {
     for (const { taskId, isCompletedRank } of records)
       if (isCompletedRank) this.init.groups?.markCompleted(String(taskId))
     for (const key of unreadable) this.finished.add(key, { at: clock.wall(), mayBeLeft: true })
-    const { surviving, others, ...found } = findSurvivingAttempts(records, this.init.survivors, logger)
+    const { surviving, others, ...found } = await findSurvivingAttempts(records, this.init)
     this.unterminated = [
       ...this.unterminated,
       ...found.unreadable.map(({ executionId }) => ({ executionId, quiet: false, processes: [] })),
@@ -269,7 +268,7 @@ export class Worker {
     const attempt = this.attemptTable.get(key)
     if (attempt?.task.submitter !== from) return 'unknown'
     if (attempt.ended || attempt.task.record.state === 'ending') return 'ending'
-    if (!attempt.execution.isLimitMutable) return 'outdated'
+    if (attempt.execution.hasFixedLimit) return 'fixed'
     if (isTrial) return attempt.execution.ranMs < timeoutMs ? 'accepted' : 'exceeded'
     await attempt.handle({ type: 'timeout-changed', timeoutMs })
     if (this.stage !== 'running') throw new CodedError('node.stopping')
@@ -455,11 +454,11 @@ export class Worker {
     this.refuse(from, envelope, lack)
   }
 
-  /** Decodes an offer. Returns `undefined` if it is unreadable, as from a newer version; it is then refused so the submitter can try another node. */
+  /** Decodes an offer. Returns `undefined` if it is unreadable. It is then refused so the submitter can try another node. */
   private recordOf(from: PeerId, envelope: TaskOfferEnvelope): OfferRecord | undefined {
     const { clock, logger } = this.init
     try {
-      return parseOfferEnvelope(envelope, from, { wall: clock.wall(), boot: clock.now() })
+      return parseOfferEnvelope(envelope, from, clock.now())
     } catch (thrown) {
       if (!(thrown instanceof CodedError)) throw thrown
       logger.warn({ peer: from, err: thrown }, 'an offered task cannot be read and was ignored')
@@ -530,13 +529,12 @@ export class Worker {
     const remote = from !== this.init.transport.self
     const { exec_lease_id: leaseId } = envelope
     if (envelope.populi_scope_id !== this.init.scope) return 'wrong_scope'
-    // A remote submitter that still sends offers here may be too old to understand `worker_runs_no_commands`.
-    if (this.init.config.runsNoCommands) return remote ? 'worker_refuses_remote' : 'worker_runs_no_commands'
+    if (this.init.config.runsNoCommands) return 'worker_runs_no_commands'
     const blocker = findNewWorkBlocker(this.init.adminState())
     if (blocker !== undefined) return blocker
     // Read for each offer, because the owner can stop lending at any time (promise P7).
     const { lends } = this.init.config.remote
-    if (remote && (!lends || this.init.ignoresFreeze?.(from))) return 'worker_refuses_remote'
+    if (remote && !lends) return 'worker_refuses_remote'
     if (remote && !this.isLeasedEnough(envelope)) return 'lease_unavailable'
     if (isOfOneGeneration(envelope) && this.hasInvalidLeaseStart(envelope)) return 'lease_expired'
     // A lease allows only one attempt, so refuse an offer that reuses an attempt's key or lease.
@@ -546,7 +544,7 @@ export class Worker {
     if (remote && leaseId === undefined && this.isExecutionTaken(from, envelope)) return 'attempt_running'
     // Bound tasks have no lease, so a submitter with a restored journal could offer the same task twice.
     if (this.runningFor(from).includes(envelope.task_id)) return 'attempt_running'
-    if ((deadlineLeftMs(envelope, this.init.clock.wall()) ?? 1) <= 0) return 'timed_out'
+    if (envelope.deadline_in_ms === 0) return 'timed_out'
     return this.stage === 'running' ? undefined : 'worker_full'
   }
 

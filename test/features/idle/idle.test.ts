@@ -1,7 +1,7 @@
 /** Whole nodes in virtual time, with the load of GPUs and processes given by the test. */
 
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { LIMITS, PROTOCOL_FEATURES } from '../../../src/base/index.ts'
+import { LIMITS } from '../../../src/base/index.ts'
 import { type ActivitySample, IdleClock, POLL_MS } from '../../../src/features/idle/core/idle-clock.ts'
 import { IdleMonitor } from '../../../src/features/idle/node/idle-monitor.ts'
 import { SilentTasks } from '../../../src/features/idle/node/silent-tasks.ts'
@@ -37,7 +37,6 @@ beforeEach(async () => {
   const { gpus, node } = mesh.get('desk')
   gpus.devices = ['0', '1'].map((uuid) => ({ ...gpu(''), uuid }))
   gpus.onChanged = () => node.gpusChanged()
-  mesh.facts.set('desk', { features: [...Object.keys(PROTOCOL_FEATURES), 'option:idle_timeout'] })
   await mesh.time.run(5000)
   card = { percent: 0 }
   processes = new Map()
@@ -106,14 +105,14 @@ test('two silent tasks are problems by name while nobody waits, each with one ev
   )
 })
 
-test('a task that is meant to wait is a problem only while another one waits, also for version 0.6', async () => {
+test('a task that is meant to wait is a problem only while another one waits', async () => {
   const { taskId } = await submit('sleep 1000000000')
   await submit('forever', 60 * MINUTE_MS)
   await poll(SILENT_MS)
   expect([monitor.recordFields, listEvents()]).toEqual([{}, []])
   await submit('sleep 1')
   await poll(POLL_MS)
-  expect(monitor.recordFields.idle_gpu_task).toBe(Number(taskId))
+  expect(monitor.recordFields.silent_tasks).toContain(Number(taskId))
   expect(await listFaults()).toEqual(Array(2).fill(expect.stringContaining('while other tasks wait')))
 })
 
@@ -124,7 +123,7 @@ test('a task that prints, as an editor does, is a problem while another one wait
   expect(monitor.recordFields).toEqual({})
   await submit('sleep 1')
   await poll(POLL_MS)
-  expect(monitor.recordFields.idle_gpu_task).toBe(Number(taskId))
+  expect(monitor.recordFields.silent_tasks).toContain(Number(taskId))
   card = { percent: 50, computing: [{}] }
   await poll(POLL_MS)
   expect(monitor.recordFields).toEqual({})

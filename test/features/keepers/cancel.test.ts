@@ -56,7 +56,6 @@ test.each([
       isReachable: () => true,
     },
     orders: { adminState: () => ({}) },
-    features: { lacks: () => false },
     rpc: { request: async () => ({ tasks: [] }) },
   }
   const lookup = new MeshTaskLookup(

@@ -10,7 +10,7 @@ const machine = (name: string, record: object = {}, more: object = {}) =>
     isReachable: true,
     adminState: FREE,
     ...more,
-    record: { version: '0.3.0', features: ['keepers'], remote_execute: true, ...record },
+    record: { remote_execute: true, ...record },
   }) as unknown as KeeperCandidate
 const chosen = (machines: readonly KeeperCandidate[], on: string[] = [], related: string[] = []) => {
   const keeper = chooseKeeper(machines, { on, related: related as never })
@@ -34,7 +34,6 @@ test('a workstation keeps only tasks that name it, and a laptop none', () => {
 
 test.each([
   [machine('a', { remote_execute: false }), 'it does not lend itself (`populi lend on`)'],
-  [machine('a', { features: [], version: '0.2.0' }), 'populi 0.2.0 there needs an update'],
   [machine('a', {}, { isAdmin: false }), 'it is no admin'],
   [machine('a', {}, { isReachable: false }), 'it is out of reach'],
   [machine('a', {}, { adminState: { ...FREE, isQuarantined: true } }), 'it is quarantined'],
@@ -43,8 +42,8 @@ test.each([
 })
 
 test('a rented machine keeps a task with secrets only when the task names it', () => {
-  const rented = machine('pod', { provider: 'runpod', features: ['keepers', 'secrets'] })
-  const wishes = { related: [], needs: ['secrets'] }
+  const rented = machine('pod', { provider: 'runpod' })
+  const wishes = { related: [], hasSecrets: true }
   expect(chooseKeeper([rented], { ...wishes, on: [] })).toBe('pod: it is rented, and the task has secrets')
   expect(chooseKeeper([rented], { ...wishes, on: ['pod'] })).toBe(rented)
   expect(chosen([rented])).toBe('pod')
@@ -52,10 +51,4 @@ test('a rented machine keeps a task with secrets only when the task names it', (
 
 test('a task joins the queue of earlier tasks, even if it names another machine', () => {
   expect(chooseKeeper([desk, nas], { on: ['desk'], related: [], queues: [nas.peer] })).toBe(nas)
-})
-
-test('of two equal machines, the one whose tasks can be preempted becomes the keeper', () => {
-  expect(chosen([machine('attic'), machine('cellar', { features: ['keepers', 'preemption'] })])).toBe(
-    'cellar',
-  )
 })

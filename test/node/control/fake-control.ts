@@ -119,6 +119,7 @@ export class FakeControl implements NodeControl {
     obstacle: undefined,
     noOwnNetwork: undefined,
     submitters: [],
+    workers: [],
   })
   shareWithGuest: NodeControl['shareWithGuest'] = () => ({})
   allow: NodeControl['allow'] = async ({ on }) => ({ on: [on], addresses: [], isChanged: true, isKept: true })

@@ -6,14 +6,7 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import {
-  CodedError,
-  type PeerId,
-  PROTOCOL_FEATURES,
-  present,
-  type Random,
-  toCodedError,
-} from '../../../src/base/index.ts'
+import { CodedError, type PeerId, present, type Random, toCodedError } from '../../../src/base/index.ts'
 import { anywhereFeature } from '../../../src/features/anywhere/index.ts'
 import { filesFeature } from '../../../src/features/files/index.ts'
 import { FEATURES } from '../../../src/features/index.ts'
@@ -24,7 +17,7 @@ import { CORE_CALLS, type CoreClient } from '../../../src/node/control/index.ts'
 import type { Host, NodeFeature } from '../../../src/node/host.ts'
 import { CoreControlHandlers } from '../../../src/node/local/local-control.ts'
 import type { MeshNodeInit } from '../../../src/node/mesh/mesh-node.ts'
-import { allTaskOptions, requiredFeature } from '../../../src/node/task-options/index.ts'
+import { allTaskOptions } from '../../../src/node/task-options/index.ts'
 import { TEST_CONFIG, VirtualMesh, type VirtualNode } from '../support/virtual-mesh.ts'
 
 export type Side = 'notebook' | 'nas'
@@ -76,16 +69,10 @@ export class ReplacementScene {
   }
 
   async start(cores: number) {
-    const features = [
-      ...new Set([
-        ...Object.keys(PROTOCOL_FEATURES),
-        ...TASK_OPTIONS.flatMap((one) => requiredFeature(one) ?? []),
-      ]),
-    ]
     await VirtualMesh.start(MACHINES, CONFIG, {}, {}, {}, (mesh) => {
       this.mesh = mesh
       mesh.beforeStart = (node, init) => this.addFeatures(node, init)
-      for (const name of MACHINES) mesh.facts.set(name, { features, capabilities: { cpu_cores: cores } })
+      for (const name of MACHINES) mesh.facts.set(name, { capabilities: { cpu_cores: cores } })
       mesh.machines.set('desk', {
         total: { cores, memoryMib: 65_536 },
         availableMib: () => 65_536,

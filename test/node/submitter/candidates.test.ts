@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { asIncarnation, LIMITS, nodeId } from '../../../src/base/index.ts'
+import { asIncarnation, nodeId } from '../../../src/base/index.ts'
 import type { MemberView, NodeRecord } from '../../../src/membership/index.ts'
 import type { LinkState } from '../../../src/node/members/link-watch.ts'
 import { buildPlacementCandidates } from '../../../src/node/submitter/candidates.ts'
@@ -56,7 +56,7 @@ function candidateOf(
     links,
     worker: { running: 7 },
     orders: { adminState: () => ({ isQuarantined: false, isRetired: false, maintenance: undefined }) },
-    features: { canReadState: () => true },
+    otherProtocols: { describe: () => undefined },
     describeMissingPath: () => undefined,
   }
   const [candidate] = buildPlacementCandidates(init as never, parts as never)
@@ -84,13 +84,6 @@ describe('a member as placement sees it', () => {
     const { gpus, ...boasting } = RECORD
     expect(gpus).toHaveLength(3)
     expect(candidateOf({ record: boasting })?.machine?.gpus).toEqual([])
-  })
-
-  test('a worker of a version that does not know large commands gets smaller ones', () => {
-    expect(candidateOf()?.commandBytesMax).toBe(LIMITS.commandBytesOldMax)
-    expect(candidateOf({ record: { ...RECORD, features: ['large_commands'] } })?.commandBytesMax).toBe(
-      LIMITS.commandBytesMax,
-    )
   })
 
   test.each([

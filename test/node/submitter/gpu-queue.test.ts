@@ -1,7 +1,7 @@
 /** Whole nodes in virtual time: tasks of several submitters stand in one queue for the GPUs of each worker. */
 
 import { afterEach, expect, test, vi } from 'vitest'
-import { PROTOCOL_FEATURES, type Resources } from '../../../src/base/index.ts'
+import type { Resources } from '../../../src/base/index.ts'
 import { listQueueProblems } from '../../../src/features/doctor/node/queue-problems.ts'
 import { steerTask } from '../../../src/node/submitter/steering.ts'
 import type { Submission } from '../../../src/node/submitter/submission.ts'
@@ -23,7 +23,6 @@ async function start(speeds: Record<string, number[]>) {
       speed,
     }))
     gpus.onChanged = () => node.gpusChanged()
-    mesh.facts.set(name, { features: [...Object.keys(PROTOCOL_FEATURES), 'option:gpu_model'] })
   }
   await mesh.time.run(5000)
 }

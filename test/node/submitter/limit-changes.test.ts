@@ -55,11 +55,6 @@ test('3 nodes, the submitter crashes: the running, waiting and later members of 
 test.each([
   ['has run for more than 1 s', 1000, () => undefined],
   ['its worker b does not answer', 9000, () => mesh.scene.cut('ab')],
-  [
-    'its worker b is older than 0.7',
-    9000,
-    () => vi.spyOn(mesh.scene.mesh.get('a').node.features, 'lacks').mockReturnValueOnce(true),
-  ],
 ])('3 nodes: nothing changes if "%s"', async (why, timeoutMs, prepare) => {
   const task = await submit('forever', { timeoutMs: 20_000, attached: false })
   prepare()

@@ -2,8 +2,7 @@
 
 import { afterEach, expect, test } from 'vitest'
 import { VirtualSteps } from '../../../simulations/world/virtual-steps.ts'
-import { LOG_FEATURES } from '../../../src/authority/index.ts'
-import { type Demand, PROTOCOL_FEATURES, type Resources } from '../../../src/base/index.ts'
+import type { Demand, Resources } from '../../../src/base/index.ts'
 import { buildMeshGpuViews, executionIdOf } from '../../../src/node/index.ts'
 import { steerTask } from '../../../src/node/submitter/steering.ts'
 import type { Submission } from '../../../src/node/submitter/submission.ts'
@@ -18,10 +17,10 @@ let mesh: VirtualMesh
 let results: ResultSummary | undefined
 const savedUnixMs = new Map<string, number>()
 
-async function start(cards: Record<string, number>, roles = {}, versions = {}) {
+async function start(cards: Record<string, number>, roles = {}) {
   savedUnixMs.clear()
   results = undefined
-  mesh = await VirtualMesh.start(Object.keys(cards), {}, {}, versions, roles, (one) => {
+  mesh = await VirtualMesh.start(Object.keys(cards), {}, {}, {}, roles, (one) => {
     one.beforeStart = async ({ node, time }) =>
       node.hooks.add(
         new VirtualSteps(time).createHooks({
@@ -37,7 +36,6 @@ async function start(cards: Record<string, number>, roles = {}, versions = {}) {
       speed: 300,
     }))
     gpus.onChanged = () => node.gpusChanged()
-    mesh.facts.set(name, { features: [...Object.keys(PROTOCOL_FEATURES), 'option:grace', 'option:restart'] })
   }
   await mesh.time.run(5000)
 }
@@ -176,7 +174,6 @@ test.each<[string, Options]>([
   ['has the same priority', { priority: 192 }],
   ['has --restart never', { resources: { restart: 'never' } }],
   ['has --no-wait', { noWait: true }],
-  ['was typed on an older version', { neverPreempted: true }],
 ])('a task that %s is not stopped', async (_, options) => {
   await start({ desk: 1, notebook: 0 })
   const [running] = await occupy(options)
@@ -205,17 +202,6 @@ test.each([
   const { attempt, history } = running.task.record
   expect(attempt?.nodeId).toBe(node)
   expect(history.some(({ detail }) => detail?.includes('waits for desk'))).toBe(node === 'desk')
-})
-
-test('a preempted task with a log does not move to a worker of version 0.6', async () => {
-  const known = new Set([...LOG_FEATURES.known].filter((one) => one !== 'other_files'))
-  await start({ desk: 1, attic: 1, notebook: 0 }, {}, { attic: { ...LOG_FEATURES, known } })
-  await untilStarted(submit(10_000, { on: 'attic' }))
-  const [running] = await occupy({})
-  results = { files: 2, bytes: 2, deleted: 0, others: 'small' }
-  submit(30_000, { preempts: true, on: 'desk' })
-  await untilStarted(running, 2)
-  expect(running.task.record.attempt?.nodeId).toBe('desk')
 })
 
 test('a preempted task with large files moves when its machine is lost', async () => {

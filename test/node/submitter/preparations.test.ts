@@ -2,7 +2,7 @@
 
 import { afterEach, expect, test } from 'vitest'
 import { VirtualSteps } from '../../../simulations/world/virtual-steps.ts'
-import { CodedError, LIMITS, PROTOCOL_FEATURES } from '../../../src/base/index.ts'
+import { CodedError, LIMITS } from '../../../src/base/index.ts'
 import { listQueueProblems } from '../../../src/features/doctor/node/queue-problems.ts'
 import { type Submission, sleep } from '../../../src/node/index.ts'
 import { StepFailure } from '../../../src/node/worker/steps/step.ts'
@@ -23,7 +23,6 @@ async function start(
   for (const { name, gpus, node } of mesh.nodes) {
     gpus.devices = (speeds[name] ?? []).map((speed, at) => ({ ...gpu(`${name}-${at}`), speed }))
     gpus.onChanged = () => node.gpusChanged()
-    mesh.facts.set(name, { features: Object.keys(PROTOCOL_FEATURES) })
     const steps = new VirtualSteps(mesh.time, (step) => step === 'prefetch' && prefetches.push(name))
     node.hooks.add(steps.createHooks(files))
   }

@@ -153,14 +153,13 @@ describe('an offer', () => {
 
 describe('the deadline of a task', () => {
   it('that has passed: the offer is refused', async () => {
-    home.offer(1, SHORT, { deadline_unix_ms: world.time.wall() - 1 })
+    home.offer(1, SHORT, { deadline_in_ms: 0 })
     await world.time.run(50)
     expect(refusals()).toEqual(['timed_out'])
   })
 
   it('ends what runs, as timed out', async () => {
-    const deadline = world.time.wall() + 5000
-    home.offer(1, FOREVER, { deadline_unix_ms: deadline })
+    home.offer(1, FOREVER, { deadline_in_ms: 5000 })
     await world.time.run(4900)
     expect(world.executor.spans[0]?.to).toBeUndefined()
     await world.time.run(200)

@@ -139,7 +139,7 @@ export class WorkerFiles {
       ...command.env,
     }
     const uploaded = folderOf(around ?? record)
-    const inside = { ...command, env, cwd: join(root, uploaded.inside ?? ''), at_home: false }
+    const inside = { ...command, env, cwd: join(root, uploaded.inside ?? '') }
     if (around !== undefined || uploaded.setup === undefined) return inside
     const variables = JSON.stringify(
       Object.entries(submitted?.env ?? {})

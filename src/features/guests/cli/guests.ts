@@ -57,11 +57,9 @@ export function addGuests(cli: Cli, program: Command): void {
 }
 
 function describeGuest(
-  { nodeId, obstacle, reaches }: GuestsView['submitters'][number],
+  { nodeId, obstacle: blocker, reaches }: GuestsView['submitters'][number],
   general: GuestsView['obstacle'],
 ): string {
-  // A node of version 0.3 reports only the general obstacle.
-  const blocker = reaches === undefined ? general : obstacle
   const why = blocker && general === undefined ? `, because ${printable(blocker.cause)}; ${blocker.hint}` : ''
   const head = `${nodeId} is a guest: its tasks ${blocker ? `are refused${why}` : 'run in a sandbox'}.`
   if (reaches === undefined) return head
@@ -80,7 +78,7 @@ function describeGuest(
   ].join('\n')
 }
 
-const describeWorkers = ({ workers = [] }: GuestsView): string =>
+const describeWorkers = ({ workers }: GuestsView): string =>
   workers
     .map(({ nodeId, isTrusted }) =>
       isTrusted

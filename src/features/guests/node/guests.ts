@@ -91,10 +91,7 @@ export class GuestSandboxManager {
   }
 
   /** @throws CodedError `path.missing`, and those of `setTrusted` */
-  async setShare(
-    name: string,
-    share: Omit<GuestShare, 'peer'> & { readonly paths: readonly string[] },
-  ): Promise<void> {
+  async setShare(name: string, share: Omit<GuestShare, 'peer'>): Promise<void> {
     const { config, stores } = this.host
     const missing = share.paths.find((path) => !Object.hasOwn(config.paths, path))
     if (missing !== undefined) throw new CodedError('path.missing', { node: 'this machine', name: missing })

@@ -5,19 +5,19 @@ import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { LIMITS, type PeerId } from '../../../base/index.ts'
-import { type NodeRecord, supportsProtocolFeature } from '../../../membership/index.ts'
+import type { NodeRecord } from '../../../membership/index.ts'
 import { buildCaution } from '../../../node/control/index.ts'
 import {
   abbreviatePeerId,
   type FeatureParts,
   type Host,
+  loadGuestShares,
   loadTrustedSubmitters,
-  saveTrustedSubmitters,
 } from '../../../node/index.ts'
 import { EXECUTING_ROLES, SUBMITTING_ROLES } from '../../../node/roles/index.ts'
 import type { GUESTS_CALLS } from '../spec.ts'
 import { GuestSandboxManager, guestHomesPath } from './guests.ts'
-import { listSharedPaths, loadOrMigrateShares } from './shares.ts'
+import { listSharedPaths } from './shares.ts'
 import { WorkerTrust } from './worker-trust.ts'
 
 /** The interval between sandbox tests, and so the longest delay before guests are accepted once bubblewrap is installed. */
@@ -26,12 +26,9 @@ const TRIAL_EVERY_MS = 30_000
 const runsTasksOfOthers = ({ remote, runsNoCommands }: Host['config']): boolean =>
   remote.lends && !runsNoCommands
 
-export async function create(host: Host): Promise<FeatureParts<typeof GUESTS_CALLS>> {
-  const trusted = await trustedAtStart(host)
-  const shares = await loadOrMigrateShares(
-    host,
-    listSubmitters(host.registry).filter((peer) => !trusted.includes(peer)),
-  )
+export function create(host: Host): FeatureParts<typeof GUESTS_CALLS> {
+  const trusted = loadTrustedSubmitters(host.stores.meta, host.logger)
+  const shares = loadGuestShares(host.stores.meta, host.logger)
   const guests = new GuestSandboxManager(host, trusted, shares)
   const workers = new WorkerTrust(host)
   return {
@@ -87,21 +84,8 @@ export async function create(host: Host): Promise<FeatureParts<typeof GUESTS_CAL
     trustedWorkers: () => workers.trusted,
     start: () => start(host, guests),
     recordFields: () => recordFields(guests),
-    problems: (withCautions) =>
-      withCautions ? [...ownCautions(host, guests), ...olderWorkers(host, guests)].map(buildCaution) : [],
+    problems: (withCautions) => (withCautions ? ownCautions(host, guests).map(buildCaution) : []),
   }
-}
-
-const listSubmitters = (registry: Host['registry']): readonly PeerId[] =>
-  registry.list().flatMap(({ peer }) => (registry.roleOf(peer) === 'submitter' ? peer : []))
-
-/** When a data directory of an older version is upgraded, its existing submitters stay trusted. */
-async function trustedAtStart({ stores, registry, logger }: Host): Promise<readonly PeerId[]> {
-  const saved = loadTrustedSubmitters(stores.meta, logger)
-  if (saved !== undefined) return saved
-  const known = listSubmitters(registry)
-  await saveTrustedSubmitters(stores.meta, known)
-  return known
 }
 
 /** Tests the sandbox only if the mesh has guests, because each test starts a process. */
@@ -157,9 +141,7 @@ function ownCautions({ config, node }: Host, guests: GuestSandboxManager): reado
   return guests.submitters().flatMap(({ peer, nodeId, isTrusted }) => {
     if (isTrusted)
       return `the submitter ${nodeId} is trusted here, so its tasks can read the key of this node and act as ${rights}; \`populi guests confine ${nodeId}\` ends that`
-    const { paths, hostNetwork } = guests.shareOf(peer)
-    if (paths === 'all')
-      return `the guest ${nodeId} joined under an older version, so it still reaches the servers on this machine's loopback and all of [paths], including private files; \`populi guests share ${nodeId}\` ends that`
+    const { hostNetwork } = guests.shareOf(peer)
     const blocker = guests.blockerOf(peer)
     if (blocker !== undefined)
       return `this machine refuses the tasks of the guest ${nodeId}, because ${blocker.cause}; ${blocker.hint}`
@@ -167,15 +149,4 @@ function ownCautions({ config, node }: Host, guests: GuestSandboxManager): reado
       ? []
       : `the guest ${nodeId} reaches the servers on this machine's loopback, because ${networkBlocker.cause}; ${networkBlocker.hint}`
   })
-}
-
-function olderWorkers({ node }: Host, guests: GuestSandboxManager): readonly string[] {
-  if (node.rights.role !== 'admin' || guests.submitters().length === 0) return []
-  return node.membership
-    .members()
-    .filter(({ record }) => record?.remote_execute === true && !supportsProtocolFeature(record, 'guests'))
-    .map(
-      ({ nodeId }) =>
-        `${nodeId} runs tasks of submitters without a sandbox, because its version of populi has none; update it, or use \`populi lend off\` there`,
-    )
 }

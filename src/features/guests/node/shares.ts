@@ -1,29 +1,13 @@
 /** What the owner shares with each guest: named paths, the private files in them, and the machine's network. */
 
-import { CodedError, type PeerId } from '../../../base/index.ts'
-import { type GuestShare, type Host, loadGuestShares, saveGuestShares } from '../../../node/index.ts'
-
-/** When a data directory of an older version is upgraded, its guests keep what they could reach. */
-export async function loadOrMigrateShares(
-  { stores, logger }: Host,
-  guests: readonly PeerId[],
-): Promise<readonly GuestShare[]> {
-  const saved = loadGuestShares(stores.meta, logger)
-  if (saved !== undefined) return saved
-  const shares = guests.map(
-    (peer): GuestShare => ({ peer, paths: 'all', privateFiles: true, hostNetwork: true }),
-  )
-  await saveGuestShares(stores.meta, shares)
-  return shares
-}
+import { CodedError } from '../../../base/index.ts'
+import type { GuestShare, Host } from '../../../node/index.ts'
 
 export const listSharedPaths = (
   { paths }: GuestShare,
   named: Host['config']['paths'],
 ): readonly { name: string; path: string }[] =>
-  Object.entries(named).flatMap(([name, path]) =>
-    paths === 'all' || paths.includes(name) ? { name, path } : [],
-  )
+  Object.entries(named).flatMap(([name, path]) => (paths.includes(name) ? { name, path } : []))
 
 /** The command in the error repeats what the guest already has, because `populi guests share` replaces the whole share. */
 export function createNotSharedError(

@@ -16,7 +16,7 @@ import type { MeasureTask } from './task-processes.ts'
 type MonitorHost = Pick<Host, 'node' | 'gpus' | 'events' | 'identity'>
 
 export class IdleMonitor {
-  recordFields: Pick<NodeRecord, 'silent_tasks' | 'idle_gpu_task'> = {}
+  recordFields: Pick<NodeRecord, 'silent_tasks' | 'has_gpu_waiters'> = {}
   private readonly host: MonitorHost
   private readonly scanProcesses: () => MeasureTask
   private readonly clocks = new WeakMap<WorkerAttempt, IdleClock>()
@@ -93,7 +93,7 @@ export class IdleMonitor {
     this.recordFields =
       silent.length === 0
         ? {}
-        : { silent_tasks: silent, ...(reservations.hasGpuWaiters && { idle_gpu_task: silent[0] }) }
+        : { silent_tasks: silent, ...(reservations.hasGpuWaiters && { has_gpu_waiters: true }) }
     if (JSON.stringify(this.recordFields) !== before) membership.refreshRecord()
   }
 }

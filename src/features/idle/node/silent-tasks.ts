@@ -50,11 +50,11 @@ export class SilentTasks {
 
   private list(): readonly SilentTask[] {
     return this.node.membership.members().flatMap(({ nodeId: node, self: isHere, status, record }) => {
-      const { idle_gpu_task: first, silent_tasks: all } = (status === 'alive' && record) || {}
-      return (all ?? (first ? [first] : [])).map((id) => ({
+      const { has_gpu_waiters: waiters, silent_tasks: all } = (status === 'alive' && record) || {}
+      return (all ?? []).map((id) => ({
         taskId: String(id) as TaskId,
         node,
-        hasWaiters: Boolean(first),
+        hasWaiters: waiters === true,
         isHere,
       }))
     })

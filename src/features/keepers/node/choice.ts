@@ -19,14 +19,14 @@ export interface KeeperCandidate {
 }
 
 /** Why a machine cannot be a keeper, even when `--keeper` names it. */
-export function findKeeperBlocker(
-  { isAdmin, isReachable, record, adminState }: KeeperCandidate,
-  needs: readonly string[] = [],
-): string | undefined {
+export function findKeeperBlocker({
+  isAdmin,
+  isReachable,
+  record,
+  adminState,
+}: KeeperCandidate): string | undefined {
   if (!isAdmin) return 'it is no admin'
   if (!isReachable || record === undefined) return 'it is out of reach'
-  if (!['keepers', ...needs].every((feature) => record.features?.includes(feature)))
-    return `populi ${record.version} there needs an update`
   if ((record.no_commands?.lends ?? record.remote_execute) !== true || record.remote_off === true)
     return 'it does not lend itself (`populi lend on`)'
   const order = findNewWorkBlocker(adminState)
@@ -40,20 +40,18 @@ export interface Wishes {
   readonly related: readonly PeerId[]
   /** The keepers of this machine's other unfinished tasks. Priorities and `--after` work only within one keeper. */
   readonly queues?: readonly PeerId[]
-  /** The protocol features that the task's options require. */
-  readonly needs?: readonly string[]
+  readonly hasSecrets?: boolean
 }
 
 /** Why the machine cannot be picked as keeper automatically. Stricter than the check for an explicit `--keeper`. */
-function blockerToChoosing(machine: KeeperCandidate, { on, needs = [] }: Wishes): string | undefined {
+function blockerToChoosing(machine: KeeperCandidate, { on, hasSecrets }: Wishes): string | undefined {
   const { record, name, adminState } = machine
-  const blocker = findKeeperBlocker(machine, needs)
+  const blocker = findKeeperBlocker(machine)
   if (blocker !== undefined) return blocker
   if (record?.laptop === true) return 'it has a battery'
   // A machine in `--on` may be the keeper even if it sleeps, because the task depends on that machine anyway.
   if (on.includes(name)) return undefined
-  if (needs.includes('secrets') && typeof record?.provider === 'string')
-    return 'it is rented, and the task has secrets'
+  if (hasSecrets && typeof record?.provider === 'string') return 'it is rented, and the task has secrets'
   if (isFrozen(adminState, record?.fleet_role ?? undefined)) return 'it is frozen'
   return isExpectedToSleep(record) ? 'it is a machine that sleeps' : undefined
 }
@@ -67,8 +65,6 @@ export function chooseKeeper(others: readonly KeeperCandidate[], wishes: Wishes)
     wishes.on.includes(name),
     record?.fleet_role === 'production',
     (record?.gpus?.length ?? 0) === 0 && (record?.amd_gpus ?? []).every(({ system_memory }) => system_memory),
-    // The tasks of an older keeper cannot be preempted, and move without their logs.
-    record?.features?.includes('preemption') === true,
   ]
   const rankOf = (machine: KeeperCandidate): number =>
     merits(machine).reduce((rank, has) => 2 * rank + Number(has), 0)

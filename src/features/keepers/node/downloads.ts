@@ -153,8 +153,8 @@ export class KeeperResultDownloader {
     entry: HandOverRecord,
     view: View,
   ): Promise<View> {
-    const { path: folder, isSnapshot } = entry.folder ?? {}
-    if (folder === undefined || !isSnapshot) return toLocalTaskView(entry, view)
+    const folder = entry.folder?.path
+    if (folder === undefined) return toLocalTaskView(entry, view)
     const read = async (only?: number): Promise<Receipt | undefined> =>
       (await this.init.files.readReceipt({ folder, tasks: rangesOfTask(view), only }))?.receipt
     const ofMember = async (there = view.folder?.home): Promise<Receipt | undefined> =>

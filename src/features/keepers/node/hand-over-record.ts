@@ -56,11 +56,9 @@ export const handOverSchema = z.object({
   folder: optional(
     z.object({
       path: text,
-      /** Whether the keeper stores a snapshot for this task, rather than one copy of the folder as in version 0.3. */
-      isSnapshot: optional(z.boolean()),
       /** The `resultsFingerprint` of the task when the last download began. `home` has the outcome of the downloads. */
       downloaded: optional(text),
-      /** The newest result of the log that `home` covers. Without it, `home` may also cover other tasks, as up to version 0.4. */
+      /** The newest result of the log that `home` covers. */
       revision: optional(number),
       home: optional(downloadStateSchema),
     }),
@@ -93,7 +91,7 @@ export const hasNewResults = ({ folder, task }: HandOverRecord): boolean =>
 export function toLocalTaskView<View extends TaskView>(
   entry: HandOverRecord,
   reported: View,
-  receipt = receiptOf(entry, reported),
+  receipt: Receipt | undefined = entry.folder?.home,
 ): View {
   const { folder, keeper, request, retryOf } = entry
   const isWhole = reported.taskId === entry.taskId
@@ -132,22 +130,6 @@ export function withReceipt<There extends Receipt>(there: There, here: Receipt |
     files,
     bytes,
     names: here.names.length > 0 ? here.names : there.names,
-  }
-}
-
-/** The receipt in a record. Up to version 0.4 it was that of all tasks in a download, so their conflicts are told apart by name. */
-function receiptOf({ taskId, folder }: HandOverRecord, view: TaskView): Receipt | undefined {
-  const home = folder?.home
-  if (home === undefined || folder?.revision !== undefined) return home
-  const { names = [], files = 0, stayed = [] } = view.folder?.home ?? {}
-  const isOwn = (path: string): boolean =>
-    files > names.length || names.some((name) => `${name}/`.startsWith(`${path}/`))
-  const beside = home.beside.filter(({ path, task = taskId }) => task === taskId && isOwn(path))
-  return {
-    ...home,
-    ...(!view.folder?.deletes && { stayed }),
-    beside,
-    names: names.map((name) => beside.findLast(({ path }) => path === name)?.as ?? name),
   }
 }
 

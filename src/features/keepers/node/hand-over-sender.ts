@@ -59,7 +59,6 @@ interface HandOversInit extends HandOverSideInit {
   readonly onAnswered?: (entry: HandOverRecord, refusal: CodedError | undefined) => void
   /** Holds the values of secrets until the keeper has answered. A record has only their names. */
   readonly secrets?: Pick<TaskSecretStore, 'has' | 'valuesOf' | 'release' | 'cipher'>
-  readonly takesSecretUpdates?: (keeper: PeerId) => boolean
   /** Downloads a task's new results. If it skips the download, the next sync calls it again. */
   readonly download?: (entry: HandOverRecord) => Promise<void>
   /** Called after each sync with a keeper, with the records of its tasks. */
@@ -205,9 +204,9 @@ export class KeeperHandOverSender {
   }
 
   private async sendChangedSecrets(entry: HandOverRecord): Promise<void> {
-    const { rpc, secrets, takesSecretUpdates } = this.init
+    const { rpc, secrets } = this.init
     const { taskId, keeper, state } = entry
-    if (state !== 'kept' || !takesSecretUpdates?.(keeper.peer)) return
+    if (state !== 'kept') return
     const read = ({ changedSecrets = [] }: HandOverRecord): Record<string, string | null> =>
       Object.assign(
         {},
@@ -460,9 +459,9 @@ export class KeeperHandOverSender {
         TIMEOUT_MS,
       )
       for (const report of reports) await this.take(report, entries)
-      for (const id of changes?.changed ?? unchanged) unchanged.delete(id)
-      for (const { taskId } of asked) if (changes?.watched.includes(taskId)) unchanged.add(taskId)
-      watch.cursor = changes?.cursor ?? ''
+      for (const id of changes.changed ?? unchanged) unchanged.delete(id)
+      for (const { taskId } of asked) if (changes.watched.includes(taskId)) unchanged.add(taskId)
+      watch.cursor = changes.cursor
       if (listedUntilUnixMs !== undefined) this.listedUntil.set(keeper, listedUntilUnixMs)
       for (const entry of asked)
         if (entry.state === 'kept' && !reports.some(({ task }) => task.taskId === entry.taskId))
@@ -472,7 +471,7 @@ export class KeeperHandOverSender {
   }
 
   private async take(
-    { task, isSettled, workspace, isSnapshot }: TaskReport,
+    { task, isSettled, workspace }: TaskReport,
     entries: readonly HandOverRecord[],
   ): Promise<void> {
     const { taskId } = task
@@ -480,7 +479,7 @@ export class KeeperHandOverSender {
     const like =
       isNew && entries.findLast(({ folder }) => workspace === (folder && hashFolderPath(folder.path)))
     if (like) {
-      const folder = like.folder && { path: like.folder.path, isSnapshot }
+      const folder = like.folder && { path: like.folder.path }
       await this.entries.put({
         taskId,
         atUnixMs: this.init.clock.wall(),

@@ -10,7 +10,6 @@ import {
   type Notice,
   notice,
   type PeerId,
-  PROJECT_TOOLS,
   present,
   type Reason,
   readOutsidePaths,
@@ -18,8 +17,8 @@ import {
   type TaskId,
   toWarnings,
 } from '../../../base/index.ts'
-import { countNumbersInRanges, hasEmptyGridValue } from '../../../base/values/index.ts'
-import { isExpectedToSleep, supportsProtocolFeature } from '../../../membership/index.ts'
+import { countNumbersInRanges } from '../../../base/values/index.ts'
+import { isExpectedToSleep } from '../../../membership/index.ts'
 import { CORE_CALLS, type RunRequest, type TaskView } from '../../../node/control/index.ts'
 import {
   buildBatchTaskFields,
@@ -34,9 +33,8 @@ import {
   sleep,
   storeSecretsAndSubmit,
 } from '../../../node/index.ts'
-import { findUsedOptions, requiredFeature } from '../../../node/task-options/index.ts'
 import { isTransientReason } from '../../../placement/index.ts'
-import { commandOf, isDownloadExpected, kindOfTask, listPrivateInputs } from '../../../task/index.ts'
+import { isDownloadExpected, kindOfTask } from '../../../task/index.ts'
 import type { TaskLookupService } from '../../anywhere/index.ts'
 import { abridgeTaskView } from '../../anywhere/spec.ts'
 import { sharePathsAcrossFolders } from '../../files/index.ts'
@@ -113,7 +111,7 @@ export class HandOverStarter {
       throw new CodedError('keeper.unfit', { node: host.registry.nameOf(named), why })
     }
     const wanted = named ?? bound
-    const keeper = wanted === undefined ? await this.choose(asked) : await this.required(wanted, asked)
+    const keeper = wanted === undefined ? await this.choose(asked) : this.required(wanted, asked)
     // Dependencies that have already ended on another machine are dropped from `after`.
     const peer = typeof keeper === 'object' ? keeper.peer : host.identity.peerId
     const kept = before.filter((one) => one.peer === peer && one.task.source !== 'history')
@@ -156,39 +154,35 @@ export class HandOverStarter {
   }
 
   /** Checks a keeper that the task must use. An unreachable one is accepted and waited for. @returns `undefined` for this machine. */
-  private async required(peer: PeerId, request: RunRequest): Promise<KeeperCandidate | undefined> {
+  private required(peer: PeerId, request: RunRequest): KeeperCandidate | undefined {
     const { host } = this.init
     if (peer === host.identity.peerId) return undefined
     const machine = describeKeeperCandidate(host, peer)
-    const needs = await this.listNeeds(request, [machine])
-    const isProven = this.listAcceptedTasks(machine, needs).length > 0
+    const isProven = this.listAcceptedTasks(machine).length > 0
     const why =
       this.blockerHere(request) ??
-      (isProven ? undefined : findKeeperBlocker({ ...machine, isReachable: true }, needs))
+      (isProven ? undefined : findKeeperBlocker({ ...machine, isReachable: true }))
     if (why !== undefined) throw new CodedError('keeper.unfit', { node: machine.name, why })
     return machine
   }
 
-  /** After a restart away from home, this node has no record of a keeper. The tasks that it has taken show what it can do. */
-  private listAcceptedTasks(
-    { peer, record }: KeeperCandidate,
-    needs: readonly string[] = [],
-  ): readonly HandOverRecord[] {
+  /** After a restart away from home, this node has no record of a keeper. The tasks that it has taken show that it is fit. */
+  private listAcceptedTasks({ peer, record }: KeeperCandidate): readonly HandOverRecord[] {
     if (record !== undefined) return []
-    return this.init.handOvers.all().filter(({ keeper, state, task, request }) => {
-      if (keeper.peer !== peer || (state !== 'kept' && task.state !== 'completed')) return false
-      const known = request && needs.length > 0 ? this.requiredFeatures(request) : []
-      return needs.every((feature) => known.includes(feature))
-    })
+    return this.init.handOvers
+      .all()
+      .filter(
+        ({ keeper, state, task }) => keeper.peer === peer && (state === 'kept' || task.state === 'completed'),
+      )
   }
 
   /** The keeper of an unfinished task from the same folder, or else the one that was last chosen for a similar task. */
   private recallKeeper(
     machines: readonly KeeperCandidate[],
-    { on, related, needs }: Wishes,
+    { on, related }: Wishes,
   ): KeeperCandidate | undefined {
     const chosen = machines.flatMap((machine) =>
-      this.listAcceptedTasks(machine, needs)
+      this.listAcceptedTasks(machine)
         // A machine that has kept a task only because the user named it may be rented, or sleep.
         .filter(
           ({ request }) =>
@@ -201,43 +195,6 @@ export class HandOverStarter {
       .sort((one, other) => other.atUnixMs - one.atUnixMs)
       .map(({ machine }) => machine)
     return newestFirst.find(({ peer }) => related.includes(peer)) ?? newestFirst[0]
-  }
-
-  private requiredFeatures(request: RunRequest): readonly string[] {
-    const needs = findUsedOptions(this.init.host.taskOptions, request).flatMap(
-      (one) => requiredFeature(one) ?? [],
-    )
-    if (request.exported) needs.push('exported_variables')
-    return hasEmptyGridValue(request.array) ? [...needs, 'empty_grid_values'] : needs
-  }
-
-  private get trustedWorkers(): readonly PeerId[] {
-    return this.init.host.hooks.one('trustedWorkers')?.() ?? []
-  }
-
-  /** The protocol features that a keeper needs. One before version 0.7 would give private inputs to any worker. */
-  private async listNeeds(
-    request: RunRequest,
-    keepers: readonly KeeperCandidate[],
-  ): Promise<readonly string[]> {
-    const { registry, hooks } = this.init.host
-    const needs = this.requiredFeatures(request)
-    const isAtRisk =
-      request.on === undefined &&
-      keepers.some(({ isAdmin, record }) => isAdmin && !supportsProtocolFeature(record, 'private_inputs')) &&
-      registry
-        .list()
-        .some(({ peer }) => registry.roleOf(peer) === 'worker' && !this.trustedWorkers.includes(peer))
-    if (!isAtRisk) return needs
-    // The scan for the snapshot reports an error in the folder.
-    const measured = await hooks
-      .one('folders')
-      ?.scan({ ...request, names: undefined, tasksBefore: [] }, true)
-      .catch(() => undefined)
-    const inputs = listPrivateInputs(commandOf(buildTaskWork(request)), measured?.request.folderSeen)
-    if (inputs.length === 0) return needs
-    const isKnownSince06 = inputs.some((one) => one === 'secrets' || PROJECT_TOOLS.envFiles.test(one))
-    return [...needs, isKnownSince06 ? 'trusted_workers' : 'private_inputs']
   }
 
   private blockerHere(request: RunRequest): string | undefined {
@@ -333,7 +290,7 @@ export class HandOverStarter {
     const queues = (isEndless(request.demand?.resources) ? [] : handOvers.all())
       .filter(({ task }) => task.endedUnixMs === undefined && !task.restartsAlways)
       .map(({ keeper }) => keeper.peer)
-    const wishes = { on, related, queues, needs: await this.listNeeds(request, machines) }
+    const wishes = { on, related, queues, hasSecrets: request.secrets !== undefined }
     // All other machines are offline and the task cannot start here. Pick an offline keeper anyway, to take over the task when it returns.
     if (!isAlone || startsHere || request.demand?.noWait) return chooseKeeper(machines, wishes)
     const later = chooseKeeper(
@@ -363,8 +320,7 @@ export class HandOverStarter {
     if (folder !== undefined && handOvers.all().some(hasResults)) return undefined
     const next = first === undefined && request ? await this.choose(request) : undefined
     if (typeof next === 'object' && !next.isReachable) return undefined
-    if (typeof next === 'object' && !(folder?.isSnapshot && host.node.features.lacks(next.peer, 'snapshots')))
-      return { peer: next.peer, name: next.name }
+    if (typeof next === 'object') return { peer: next.peer, name: next.name }
     // Wait a while, because machines that come back together are discovered one at a time.
     const now = host.scheduler.now()
     if (now - this.consideredAt > RETURN_MS) this.waitBeganAt = now
@@ -426,20 +382,12 @@ export class HandOverStarter {
     return { ...view, argv: request.argv, folder: view.folder && { ...view.folder, sent } }
   }
 
-  /** Whether the keeper will store the folder as a snapshot, and warnings about what the task will not see. */
-  private planFolder(
-    keeper: KeeperCandidate,
-    { folder, after, environment, demand }: RunRequest,
-  ): { isSnapshot: boolean; notices: Notice[] } {
+  /** Warnings about what the task will not see. */
+  private listFolderNotices(keeper: KeeperCandidate, { folder, after, demand }: RunRequest): Notice[] {
     const { host, handOvers } = this.init
-    const { peer, name, record } = keeper
-    const hasSnapshots =
-      supportsProtocolFeature(record, 'snapshots') ||
-      this.listAcceptedTasks(keeper).some((one) => one.folder?.isSnapshot)
+    const { peer, name } = keeper
     const unfinished = handOvers.all().filter(({ state }) => state !== 'over')
     const open = unfinished.filter((one) => folder && one.folder?.path === folder.path)
-    // Tasks from before an upgrade collect their results in the keeper's copy of the folder, so later tasks must use that copy too.
-    const isSnapshot = hasSnapshots && open.every((one) => one.keeper.peer !== peer || one.folder?.isSnapshot)
     const elsewhere = [
       ...host.node.submitter
         .unfinished()
@@ -462,9 +410,7 @@ export class HandOverStarter {
     const cause = folder?.followsEdits
       ? `${name} keeps it; with \`--keeper here\` it follows every edit`
       : undefined
-    const effect =
-      ': members, retries and later steps there take the folder of your newest submission, and cannot share a copy; `--keeper here` keeps the folder as it is now'
-    const notices = [
+    return [
       ...lacks(
         after && nested?.taskId,
         `${name} keeps ${nested?.folder?.path} apart, and a populi.project.toml above both gives them the same folder`,
@@ -474,12 +420,7 @@ export class HandOverStarter {
         version: 'your edits only with your next submission from this folder',
         cause,
       }),
-      ...(environment?.packages && host.node.features.lacks(peer, 'environments')
-        ? notice('environment.old_node', { node: name })
-        : []),
-      ...(hasSnapshots ? [] : notice('files.old_node', { node: name, effect })),
     ]
-    return { isSnapshot, notices }
   }
 
   /** Takes the folder snapshot and saves the hand-over record. */
@@ -516,7 +457,7 @@ export class HandOverStarter {
     }
     const { sent, request: scanned } = (await host.hooks.one('folders')?.scan(scan)) ?? {}
     const { after } = scanned?.folderSeen ?? {}
-    const { isSnapshot, notices } = this.planFolder(keeper, request)
+    const notices = this.listFolderNotices(keeper, request)
     // Include large earlier results that the scan left out if the keeper or the `--on` machine produced them, and so already has them.
     const isNeeded = ({ madeOn = [] }: { madeOn?: readonly string[] | undefined }): boolean =>
       madeOn.includes(name) || (on !== undefined && madeOn.includes(host.core.existing(on)))
@@ -529,7 +470,7 @@ export class HandOverStarter {
       request: {
         ...request,
         ...((request.secrets ?? request.exported ?? folder) && {
-          demand: { ...request.demand, trustedWorkers: this.trustedWorkers },
+          demand: { ...request.demand, trustedWorkers: host.hooks.one('trustedWorkers')?.() ?? [] },
         }),
         folder: folder && {
           ...folder,
@@ -541,7 +482,6 @@ export class HandOverStarter {
       },
       files: folder && {
         workspace: hashFolderPath(folder.path),
-        isSnapshot,
         wanted: sent?.leftOut.filter(isNeeded).map(({ path }) => path) ?? [],
       },
     }
@@ -581,7 +521,7 @@ export class HandOverStarter {
       ...(isUnsent && { isUnsent }),
       retryOf,
       submittedAfter: submittedAfter ?? request.after,
-      folder: folder && { path: folder.path, isSnapshot },
+      folder: folder && { path: folder.path },
     })
     return (
       sent && {

@@ -56,7 +56,7 @@ export function create(host: Host): FeatureParts<Record<never, never>, KeepersSe
       return [
         ...pendingWarnings(entries),
         ...absentKeeperWarnings(host, entries),
-        ...outdatedSecretWarnings(host, entries),
+        ...outdatedSecretWarnings(entries),
       ].map(buildWarning)
     },
     onSecretChanged: async (name) => parts?.handOvers.onSecretChanged(name),
@@ -97,15 +97,12 @@ function absentKeeperWarnings(
   )
 }
 
-function outdatedSecretWarnings({ node }: Host, entries: readonly HandOverRecord[]): readonly string[] {
+function outdatedSecretWarnings(entries: readonly HandOverRecord[]): readonly string[] {
   const warnings = entries
     .filter(({ task }) => task.endedUnixMs === undefined)
     .flatMap(({ keeper, changedSecrets = [] }) =>
       changedSecrets.map((name) => {
-        const code = node.features.lacks(keeper.peer, 'secret_updates')
-          ? 'secret.keeper_outdated'
-          : 'secret.update_pending'
-        const { message, hint } = new CodedError(code, { name, node: keeper.name })
+        const { message, hint } = new CodedError('secret.update_pending', { name, node: keeper.name })
         return `${message}; ${hint}`
       }),
     )
@@ -129,10 +126,7 @@ function connect(host: Host) {
     submitter: node.submitter,
     files,
     submit: async (request) => {
-      const author = request.typedOn && host.registry.peerOf(request.typedOn)
-      const older = author &&
-        node.features.lacks(author, 'preemption') && { demand: { ...request.demand, neverPreempted: true } }
-      const { taskId: subject } = await core.submitHere({ ...request, ...older })
+      const { taskId: subject } = await core.submitHere(request)
       audit.record({ who: `machine ${request.typedOn}`, action: 'task.submit', subject, isFrequent: true })
     },
     blocker: (from) => {
@@ -151,7 +145,6 @@ function connect(host: Host) {
     reconsider: (entry) => newTasks.reconsider(entry),
     isGone: (peer) => node.orders.isOut(peer),
     own: (id) => node.submitter.get(id),
-    takesSecretUpdates: (peer) => node.features.knows(peer, 'secret_updates'),
     submit: (request) => core.submitHere(request),
     onAnswered: ({ taskId, folder }, refusal) => {
       if (newTasks.refusals.has(taskId)) newTasks.refusals.set(taskId, refusal)

@@ -65,7 +65,7 @@ interface KeeperInit extends HandOverSideInit {
   readonly blocker: (from: PeerId) => string | undefined
   readonly secrets?: Pick<TaskSecretStore, 'update'>
   readonly remembered?: (id: TaskId) => TaskView | undefined
-  readonly files?: Pick<KeeperFiles, 'receive' | 'isSnapshot'> | undefined
+  readonly files?: Pick<KeeperFiles, 'receive'> | undefined
 }
 
 interface Deciding {
@@ -117,7 +117,7 @@ export class Keeper {
     rpc.handle(
       GET_KEEPER_TASK_STATES,
       async ({ taskIds, newerThanUnixMs = Number.POSITIVE_INFINITY, since }, from) => {
-        const changes = since === undefined ? undefined : reported.advance(from, since, taskIds)
+        const changes = reported.advance(from, since, taskIds)
         const newer = submitter
           .records()
           .filter(
@@ -251,8 +251,7 @@ export class Keeper {
     const task = this.viewOf(taskId)
     if (task === undefined || !this.isOf(from, task)) return []
     const workspace = submission && uploadedFolderOf(submission.task.record.work)?.workspace
-    const isSnapshot = task.folder && this.init.files?.isSnapshot(task.folder.path)
-    return [{ task, isSettled: isSettled === true, workspace, isSnapshot }]
+    return [{ task, isSettled: isSettled === true, workspace }]
   }
 
   private viewOf(taskId: TaskId): TaskView | undefined {

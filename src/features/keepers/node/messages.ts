@@ -25,8 +25,8 @@ export const handOverOfferSchema = z.object({
   /** `request.folder.path` holds only the basename of the folder. */
   request: runRequestSchema,
   retryOf: optional(taskId),
-  /** Set if the task has a folder: the folder's id, and the paths of large earlier results that the task needs. `isSnapshot` requires the feature `snapshots`. */
-  files: optional(z.object({ workspace: word, wanted: list(text), isSnapshot: optional(z.boolean()) })),
+  /** Set if the task has a folder: the folder's id, and the paths of large earlier results that the task needs. */
+  files: optional(z.object({ workspace: word, wanted: list(text) })),
 })
 export type HandOverOffer = z.infer<typeof handOverOfferSchema>
 
@@ -60,7 +60,6 @@ const reportSchema = z.object({
   /** The task has ended, and no more results will arrive automatically. */
   isSettled: z.boolean(),
   workspace: optional(word),
-  isSnapshot: optional(z.boolean()),
 })
 export type TaskReport = z.infer<typeof reportSchema>
 
@@ -80,14 +79,14 @@ export const GET_KEEPER_TASK_STATES = peerRequest('keeper.report', {
   input: z.object({
     taskIds: z.array(taskId).max(LIMITS.reportedTasksMax),
     newerThanUnixMs: z.number().optional(),
-    /** The `cursor` of the last answer, or an empty text. Keepers before version 0.5 ignore it, and send no `changes`. */
-    since: cursor.optional(),
+    /** The `cursor` of the last answer, or an empty text. */
+    since: cursor,
   }),
   output: jsonBodyCodec(
     z.object({
       reports: list(reportSchema),
       listedUntilUnixMs: optional(z.number()),
-      changes: optional(changesSchema),
+      changes: changesSchema,
     }),
   ),
 })
@@ -104,7 +103,7 @@ export const GET_KEEPER_RETRY_REQUEST = peerRequest('keeper.repeat', {
   output: jsonBodyCodec(runRequestSchema),
 })
 
-/** Replaces secrets of one of the caller's tasks; `null` removes one. Requires the feature `secret_updates`. */
+/** Replaces secrets of one of the caller's tasks; `null` removes one. */
 export const UPDATE_KEEPER_SECRETS = peerRequest('keeper.secrets', {
   roles: ADMIN,
   input: jsonBodyCodec(

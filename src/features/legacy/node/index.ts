@@ -15,7 +15,7 @@ import { findNewWorkBlocker } from '../../../membership/index.ts'
 import { type FullNodeConfig, loadFacadeCredentials } from '../../../node/config/index.ts'
 import { buildCaution, type RunRequest } from '../../../node/control/index.ts'
 import { LegacyResultSigner } from '../../../node/identity/index.ts'
-import { allowsOtherOsUsers, type FeatureParts, type Host } from '../../../node/index.ts'
+import type { FeatureParts, Host } from '../../../node/index.ts'
 import { ROLE_TABLE } from '../../../node/roles/index.ts'
 import { findClientUid } from '../../../os/index.ts'
 import type { FallbackPolicy } from '../../../task/index.ts'
@@ -39,7 +39,7 @@ export interface LegacyService {
 }
 
 export function create(host: Host): FeatureParts<typeof LEGACY_CALLS, LegacyService> {
-  const { config, node, stores, audit, clock, switches } = host
+  const { config, node, audit, clock, switches } = host
   const mesh = meshOf(host)
   const clients = new RecentClients(clock)
   const credentials = loadFacadeCredentials(config)
@@ -47,7 +47,7 @@ export function create(host: Host): FeatureParts<typeof LEGACY_CALLS, LegacyServ
   const isOpenToAll = (): boolean =>
     config.facade.legacy &&
     node.rights.role === 'admin' &&
-    allowsOtherOsUsers(config, stores.meta) &&
+    config.facade.otherAccounts &&
     !hasConfiguredCredentials(credentials)
   return {
     handlers: { importHub: (request) => hub.take(request) },
@@ -60,7 +60,7 @@ export function create(host: Host): FeatureParts<typeof LEGACY_CALLS, LegacyServ
       legacy: config.facade.legacy
         ? { ...credentials, mesh, audit, options: legacyOptions(config) }
         : undefined,
-      isOwnAccount: allowsOtherOsUsers(config, stores.meta) ? undefined : isOwnAccount,
+      isOwnAccount: config.facade.otherAccounts ? undefined : isOwnAccount,
       refusal: (route) => switchedOff(switches, route),
       onRequest: (route, address) => {
         if (CLIENT_ROUTES.has(route)) clients.heard(address)

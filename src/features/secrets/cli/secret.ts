@@ -5,7 +5,6 @@ import {
   addParentCommand,
   type Cli,
   type CompletionSource,
-  checkNodeSupportsOptions,
   promptWithoutEcho,
 } from '../../../cli/index.ts'
 import { ago, renderTable } from '../../../cli/render/index.ts'
@@ -17,10 +16,6 @@ const storedNames: CompletionSource = async (clientOf) =>
 
 export function addSecret(cli: Cli, program: Command): void {
   const group = addParentCommand(program, 'secret', 'tasks', 'keep tokens on this machine for `--secret`')
-  const client = async () => {
-    await checkNodeSupportsOptions(cli, { '`populi secret`': true }, '0.3')
-    return cli.clientOf(SECRET_CALLS)
-  }
   addCommand(cli, group, 'set', {
     summary: 'store a value under a name, or replace it',
     description:
@@ -29,7 +24,7 @@ export function addSecret(cli: Cli, program: Command): void {
     run: async (_, [typed = '', ...more]) => {
       if (more.length > 0 || typed.includes('=')) throw new CodedError('secret.value_in_argument')
       const name = parseSecretName('name of a secret', typed)
-      const node = await client()
+      const node = cli.clientOf(SECRET_CALLS)
       const view = await node.setSecret({ name, value: await readValue(cli, name) })
       await cli.answer(view, () => `${name} is stored; \`--secret ${name}\` gives it to a command.\n`)
       await warnAboutOldCopies(cli, name)
@@ -42,7 +37,7 @@ export function addSecret(cli: Cli, program: Command): void {
     summary: 'list the names of the secrets of this machine',
     guessedAs: { ls: () => [] },
     examples: ['populi secret list'],
-    run: async () => cli.answer(await (await client()).secrets(), (all) => renderSecrets(cli, all)),
+    run: async () => cli.answer(await cli.clientOf(SECRET_CALLS).secrets(), (all) => renderSecrets(cli, all)),
   })
   addCommand(cli, group, 'remove', {
     summary: 'destroy a secret',
@@ -52,7 +47,7 @@ export function addSecret(cli: Cli, program: Command): void {
     values: { name: storedNames },
     run: async (_, [typed = '']) => {
       const name = parseSecretName('name of a secret', typed)
-      await (await client()).removeSecret({ name })
+      await cli.clientOf(SECRET_CALLS).removeSecret({ name })
       await cli.answer({ name, removed: true }, () => `${name} was removed.\n`)
       await warnAboutOldCopies(cli, name)
     },

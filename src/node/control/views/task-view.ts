@@ -340,8 +340,6 @@ export const runEventSchema = z.discriminatedUnion('type', [
   pullSchema.extend({ type: z.literal('pull') }),
   /** Reports how many bytes of standard input the command has read so far. */
   z.object({ type: z.literal('input'), readBytes: count }),
-  /** Reports that `node` is too old to pass standard input to commands. */
-  z.object({ type: z.literal('input-unused'), node: nodeIdField }),
 ])
 export type RunEvent = z.infer<typeof runEventSchema> | OutputEvent
 

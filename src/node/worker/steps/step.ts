@@ -71,7 +71,7 @@ export interface StepOutput {
   readonly image?: ResolvedImage
   readonly copy?: TaskCopy | undefined
   /** Given to `resume` after a restart of the node. Each step has its own field. */
-  readonly saved?: Omit<ReattachState, 'record' | 'startedAt' | 'gpus' | 'isLimitMutable' | 'notices'>
+  readonly saved?: Omit<ReattachState, 'record' | 'startedAt' | 'gpus' | 'hasFixedLimit' | 'notices'>
 }
 
 /** The outputs of earlier steps that a step gets. */
