@@ -3,7 +3,6 @@
  * production `MeshNode`. `boot` contains everything that the simulator knows about how a node is composed.
  */
 
-import { LOG_FEATURES } from '../../src/authority/index.ts'
 import {
   CodedError,
   type LeaseId,
@@ -401,7 +400,6 @@ export class Machine implements Endpoint {
         ...(config.deviceClass === 'laptop' && { laptop: true }),
         ...this.gpus.fields(),
         ...(this.steps && { container_engine: 'podman' }),
-        features: [...LOG_FEATURES.known],
       }),
       fatal: (error) => this.gaveUp(life, error),
     }

@@ -10,12 +10,9 @@
  * everything else, including refusals and their texts, to the schema. It must never accept a value that the schema
  * refuses, or give it another meaning; a test compares the two on random values. A reader takes 0.9 µs, the schema 4.5
  * µs.
- *
- * A log may still begin with entries of version 0.1, which are maps throughout. These can be read as well.
  */
 import { z } from 'zod'
 import {
-  CodedError,
   decodeUnchecked,
   encode,
   findFirstDifference,
@@ -29,7 +26,6 @@ import {
   clientCommandSchema,
   commandSchema,
   type Proposal,
-  proposalSchema,
   type RequestId,
 } from './commands.ts'
 import { boundedTextSchema, leaseId, peer, positiveIntSchema, scopeKey, ttlMs, unixMs } from './fields.ts'
@@ -66,9 +62,6 @@ function pack(command: AuthorityCommand): Packed {
       return command
   }
 }
-
-/** A request is decoded twice: by the leader, which may run version 0.1, and then by the replicas. */
-const READINGS = 2
 
 /** Throws if encoding and decoding changed the command. A string with a lone surrogate, for example, would be altered silently. */
 function checkSame(read: AuthorityCommand, given: AuthorityCommand): void {
@@ -148,50 +141,26 @@ export function encodeProposal(proposal: Proposal): Uint8Array {
   return data
 }
 
-const KINDS: ReadonlySet<unknown> = new Set<unknown>([
-  ...commandSchema.options.map(({ shape }) => shape.type.value),
-  ...[
-    GRANT_OPCODE,
-    RENEW_OPCODE,
-    RELEASE_OPCODE,
-    LEGACY_GRANT_OPCODE,
-    LEGACY_RENEW_OPCODE,
-    LEGACY_RELEASE_OPCODE,
-  ],
-])
-
-/** Decodes a log entry, in the same way in every version. @throws CodedError `wire.unknown_type` for a command of a newer version; `wire.malformed` */
+/** @throws CodedError `wire.malformed` */
 export function decodeProposal(data: Uint8Array): Proposal {
-  const value = decodeUnchecked(data, 'authority command', 0)
-  const hot = tryFastParseProposal(value)
-  if (hot !== undefined) return hot
-  const kind = kindOf(value)
-  if (kind !== undefined && !KINDS.has(kind))
-    throw new CodedError('wire.unknown_type', { what: 'authority command', got: kind })
-  return parseProposalWithSchema(value)
-}
-
-/** The command type or code of an unvalidated proposal; `undefined` if it has none. */
-function kindOf(value: unknown): string | number | undefined {
-  const command: unknown = Array.isArray(value) && value.length === 4 ? value[3] : undefined
-  const kind: unknown = Array.isArray(command) ? command[0] : (command as { type?: unknown } | null)?.type
-  return typeof kind === 'string' || typeof kind === 'number' ? kind : undefined
+  const value = decodeUnchecked(data, 'authority command')
+  return tryFastParseProposal(value) ?? parseProposalWithSchema(value)
 }
 
 /** Validates a decoded proposal with the schema, bypassing the fast readers. @throws CodedError `wire.malformed` */
 export const parseProposalWithSchema = (value: unknown): Proposal =>
-  validateDecoded(Array.isArray(value) ? packedProposal : proposalSchema, value, 'authority command')
+  validateDecoded(packedProposal, value, 'authority command')
 
 /** @throws CodedError as `encodeProposal` */
 export function encodeClientRequest({ request, command }: ClientRequest): Uint8Array {
-  const data = encode([packRequest(request), pack(command)], READINGS)
+  const data = encode([packRequest(request), pack(command)])
   checkSame(decodeClientRequest(data).command, command)
   return data
 }
 
 /** @throws CodedError `wire.malformed` */
 export function decodeClientRequest(data: Uint8Array): ClientRequest {
-  const value = decodeUnchecked(data, 'authority request', READINGS)
+  const value = decodeUnchecked(data, 'authority request')
   return tryFastParseRequest(value) ?? parseRequestWithSchema(value)
 }
 

@@ -4,7 +4,7 @@
  */
 
 import { z } from 'zod'
-import { decode, encode, LIMITS } from '../base/index.ts'
+import { decode, encode, LIMITS, type PeerId, type UnixMs } from '../base/index.ts'
 import {
   admissionTermsSchema,
   boundedBytesSchema,
@@ -12,7 +12,6 @@ import {
   count,
   leaseId,
   peer,
-  positiveIntSchema,
   revokeReasonSchema,
   scopeKey,
   ttlMs,
@@ -63,7 +62,7 @@ const createInvite = z.object({
   /** A key derived from the invite's secret, for verifying that a joining machine knows the secret. Only the invite holds the secret itself. */
   derivedKey: boundedBytesSchema(LIMITS.inviteKeyBytesMax),
   expiresUnixMs: unixMs,
-  /** The role and duration to grant. Set if the inviter signs the credential with its own key (ADR 0048). Requires the log feature `own_keys`. */
+  /** The role and duration to grant. Set if the inviter signs the credential with its own key (ADR 0048). */
   admits: admissionTermsSchema.optional(),
 })
 
@@ -86,12 +85,6 @@ const admit = z.object({
 /** Adds the founding machine to the roster. `populi init` writes this into the log before any other command. */
 const found = z.object({ type: z.literal('roster.found'), entry: rosterEntrySchema })
 
-/** Allows later log entries to use a feature. Only the leader proposes this, once every machine of the mesh supports the feature. */
-const enableFeature = z.object({
-  type: z.literal('feature.enable'),
-  feature: boundedTextSchema(LIMITS.idBytesMax),
-})
-
 export const clientCommandSchema = z.discriminatedUnion('type', [
   openSession,
   grantLease,
@@ -108,7 +101,6 @@ export const commandSchema = z.discriminatedUnion('type', [
   ...clientCommandSchema.options,
   expireLeases,
   found,
-  enableFeature,
   ...LEADER_SCHEDULE_COMMANDS,
 ])
 
@@ -120,26 +112,24 @@ export type CommandOf<Type extends AuthorityCommand['type']> = Extract<Authority
 export type RosterEntry = z.output<typeof rosterEntrySchema>
 
 /** Identifies one request over all its retries. */
-const requestIdSchema = z.object({
+export interface RequestId {
   /** Index of the `session.open` entry. */
-  session: positiveIntSchema,
+  readonly session: number
   /** 1, 2, 3, … within the session. */
-  sequence: positiveIntSchema,
+  readonly sequence: number
   /** The requester has received the answers to all lower sequence numbers, so the authority can drop them from its cache. */
-  answeredBelow: positiveIntSchema,
-})
-export type RequestId = z.output<typeof requestIdSchema>
+  readonly answeredBelow: number
+}
 
 /** A command in the log. */
-export const proposalSchema = z.object({
-  requester: peer,
+export interface Proposal {
+  readonly requester: PeerId
   /** Absent for `session.open` and for the leader's own commands. */
-  request: requestIdSchema.optional(),
+  readonly request?: RequestId | undefined
   /** The leader's wall clock at the proposal. It is shown to users, and never decides when a lease expires. */
-  atUnixMs: unixMs,
-  command: commandSchema,
-})
-export type Proposal = z.output<typeof proposalSchema>
+  readonly atUnixMs: UnixMs
+  readonly command: AuthorityCommand
+}
 
 /** A request on its way from any node to the leader. */
 export interface ClientRequest {

@@ -26,7 +26,6 @@ export { findBetterLeader, mayHaveBetterLeader, type VoterPaths } from './leader
 export { expirySpanMs, LeaseExpiry } from './lease-expiry.ts'
 export { buildLegacyPeerId, parseLegacyJoinIndex } from './legacy-peer.ts'
 export type { LegacyNode, MailMessage } from './legacy-rows.ts'
-export { featureNeededByEntry, LOG_FEATURES, type LogFeatures } from './log-features.ts'
 export { PeerHealthTracker } from './peer-health.ts'
 export type { Lease } from './rows.ts'
 export { isRunningOnAnchor, withReportedRun } from './schedule-commands.ts'

@@ -46,10 +46,6 @@ export class LegacyState {
 
   /** Restores the node order and the mailbox after the tables were loaded. @throws CodedError `wire.malformed` */
   restored(): void {
-    // Version 0.1 could drop a leading U+FEFF from the node id in a row (ADR 0026). Restore the id from the row's key, which is intact.
-    for (const [nodeId, node] of [...this.nodes.entries()])
-      if (node.nodeId !== nodeId)
-        this.nodes.migrate(nodeId, { ...node, nodeId, record: { ...node.record, id: nodeId } })
     const byAge = [...this.nodes.values()].sort((left, right) => left.since - right.since)
     for (const { nodeId } of byAge) this.nodes.makeLast(nodeId)
     this.mailbox.restored()

@@ -2,13 +2,20 @@
  * The rows of the replicated state, and their encoding for stores and snapshots.
  *
  * Rows that change with every request (leases, sessions, answers) are arrays that begin with their version, which take
- * half the time and bytes of a map. Invites and roster entries are written once and stay maps. Values of version 0.1,
- * which are maps throughout, can be read as well, and get the present form when they next change (`tables.ts` splits
- * the old sessions, which contained their answers).
+ * half the time and bytes of a map. Invites and roster entries are written once and stay maps.
  */
 import { z } from 'zod'
-import { bytesSchema, decode, encode, LIMITS, type UnixMs } from '../base/index.ts'
-import { type AuthorityAnswer, acceptedAnswer, authorityAnswerSchema } from './answers.ts'
+import {
+  bytesSchema,
+  decode,
+  encode,
+  type LeaseId,
+  LIMITS,
+  type PeerId,
+  type ScopeKey,
+  type UnixMs,
+} from '../base/index.ts'
+import { type AuthorityAnswer, acceptedAnswer } from './answers.ts'
 import { type RosterEntry, rosterEntrySchema } from './commands.ts'
 import {
   admissionTermsSchema,
@@ -32,32 +39,29 @@ export interface RowFormat<Row> {
 
 const VERSION = z.literal(2, { error: 'another version of populi wrote it' })
 
-/** Whether version 0.1 wrote this row. That version stored rows as CBOR maps (major type 5). */
-export const isVersion1Row = (value: Uint8Array): boolean => (value[0] ?? 0) >> 5 === 5
-
 const revocation = z.object({ by: peer, atUnixMs: unixMs, reason: revokeReasonSchema.optional() })
-
-const leaseFields = z.object({
-  leaseId,
-  scopeKey,
-  holder: peer,
-  /** The node that requested the grant: the holder itself, or the submitter of a task for its worker. */
-  grantor: peer,
-  ttlMs,
-  grantedUnixMs: unixMs,
-  /** How many renewals were applied. After the first one, only the holder can release the lease. */
-  renewals: count,
-  /** Present when the lease was revoked: it cannot be renewed, and its key stays taken until the lease ends. */
-  revocation: revocation.optional(),
-})
 
 /** The legacy client that holds the lease: its name, and the expiry time that it received. */
 interface LeaseClient {
   readonly nodeId: string
   readonly untilUnixMs: UnixMs
 }
+
 /** A live lease. A lease that has ended has no row. */
-export type Lease = z.output<typeof leaseFields> & { readonly client?: LeaseClient }
+export type Lease = {
+  leaseId: LeaseId
+  scopeKey: ScopeKey
+  holder: PeerId
+  /** The node that requested the grant: the holder itself, or the submitter of a task for its worker. */
+  grantor: PeerId
+  ttlMs: number
+  grantedUnixMs: UnixMs
+  /** How many renewals were applied. After the first one, only the holder can release the lease. */
+  renewals: number
+  /** Present when the lease was revoked: it cannot be renewed, and its key stays taken until the lease ends. */
+  revocation?: z.output<typeof revocation> | undefined
+  readonly client?: LeaseClient
+}
 export type LegacyClientLease = Lease & { readonly client: LeaseClient }
 
 const packedLease = z
@@ -96,7 +100,7 @@ const anyPackedLease = z.union([packedLease, packedClientLease])
 export const leaseFormat: RowFormat<Lease> = {
   encode: (lease) =>
     encode(lease.client === undefined ? packLease(lease) : packClientLease(lease, lease.client)),
-  decode: (value) => decode(isVersion1Row(value) ? leaseFields : anyPackedLease, value, 'lease record'),
+  decode: (value) => decode(anyPackedLease, value, 'lease record'),
 }
 
 const packLease = (lease: Lease): readonly unknown[] => [
@@ -140,29 +144,6 @@ const packedSession = z
 export const sessionFormat: RowFormat<AuthoritySession> = {
   encode: ({ lastUsed, requester, answeredBelow }) => encode([2, lastUsed, requester, answeredBelow]),
   decode: (value) => decode(packedSession, value, 'session record'),
-}
-
-const session1 = z.object({
-  lastUsed: count,
-  requester: peer,
-  answers: z
-    .array(
-      z.object({
-        sequence: positiveIntSchema,
-        answer: bytesSchema.transform((value) => decode(authorityAnswerSchema, value, 'remembered answer')),
-      }),
-    )
-    .max(LIMITS.sessionInFlightMax),
-  answeredBelow: positiveIntSchema,
-})
-
-/** Decodes a session of version 0.1 with its answers. @throws CodedError `wire.malformed` */
-export function decodeVersion1Session(value: Uint8Array): {
-  session: AuthoritySession
-  answers: readonly RememberedAnswer[]
-} {
-  const { answers, ...session } = decode(session1, value, 'session record')
-  return { session, answers }
 }
 
 interface RememberedAnswer {
@@ -224,12 +205,6 @@ export type Invite = z.output<typeof invite>
 export const inviteFormat: RowFormat<Invite> = {
   encode: (row) => encode(row),
   decode: (value) => decode(invite, value, 'invite record'),
-}
-
-/** The row format for enabled log features. The key is the feature's name, and the value carries no data. */
-export const logFeatureRowFormat: RowFormat<true> = {
-  encode: () => encode([1]),
-  decode: (value) => decode(z.tuple([z.literal(1)]), value, 'record of a feature') && true,
 }
 
 export const rosterFormat: RowFormat<RosterEntry> = {

@@ -115,8 +115,6 @@ export const SCHEDULE_COMMANDS = [
     replaces: count,
     signed,
     pauses: z.boolean().optional(),
-    /** A feature that the schedule requires. A populi version without it would drop some settings and run the task incorrectly. */
-    needs: z.enum(['images', 'secrets', 'gpu_kinds']).optional(),
     /** Set if the update leaves the timetable unchanged, so that overdue runs can still start. */
     keepsDue: z.literal(true).optional(),
     /** Overdue runs to record as missed, because the update changes the timetable. */

@@ -25,7 +25,7 @@ import {
   toCodedError,
   type UnixMs,
 } from '../base/index.ts'
-import { type AuthorityAnswer, acceptedAnswer, refusedAnswer } from './answers.ts'
+import { type AuthorityAnswer, refusedAnswer } from './answers.ts'
 import type { ApplyContext, AuthorityEvent } from './apply-context.ts'
 import { decodeProposal } from './command-codec.ts'
 import type { AuthorityCommand, Proposal, RosterEntry } from './commands.ts'
@@ -33,7 +33,6 @@ import { deriveSnapshotEvents } from './install.ts'
 import { expireLeases, grantLease, releaseLease, renewLease, revokeLease } from './lease-commands.ts'
 import { applyLegacyCommand } from './legacy-execute.ts'
 import type { LegacyView } from './legacy-state.ts'
-import { findUnknownFeature, LOG_FEATURES, type LogFeatures, readUnknownTypeName } from './log-features.ts'
 import { admitFounder, admitPeer, createInvite } from './roster-commands.ts'
 import type { Invite, Lease } from './rows.ts'
 import { applyScheduleCommand, markSchedulesTakenOver } from './schedule-commands.ts'
@@ -54,15 +53,10 @@ export interface AppliedEntryResult {
 export class AuthorityStateMachine {
   private tables = new AuthorityTables()
   private applied: LogIndex
-  private readonly knows: LogFeatures
-  private unknown: string | undefined
 
   /** @throws CodedError `store.corrupt` for an unreadable record. Skipping the record would make this replica diverge from the others. */
-  constructor(saved: SavedAuthorityState, knows = LOG_FEATURES) {
+  constructor(saved: SavedAuthorityState) {
     this.applied = saved.appliedIndex
-    this.knows = knows
-    this.unknown = findUnknownFeature(saved.records, knows)
-    if (this.unknown !== undefined) return
     try {
       this.tables.restore(saved.records)
     } catch (cause) {
@@ -71,40 +65,23 @@ export class AuthorityStateMachine {
     }
   }
 
-  /** The unsupported feature or command kind at which this replica stopped applying the log. After an update, it resumes at that entry. */
-  get outdatedBy(): string | undefined {
-    return this.unknown
-  }
-
   get appliedIndex(): LogIndex {
     return this.applied
   }
 
   /**
    * Applies the committed entry at `index`, which must be the next one. A malformed entry, or one that cannot be
-   * executed, is skipped. It is on every disk, so an error here would stop every replica at each start (ADR 0026). An
-   * entry that only a newer version can read is not skipped: see `outdatedBy`.
+   * executed, is skipped. It is on every disk, so an error here would stop every replica at each start (ADR 0026).
    */
   apply(index: LogIndex, term: Term, data: Uint8Array): AppliedEntryResult {
-    assert(this.unknown === undefined, `entry ${index} needs a newer version`)
-    const before = this.applied
     this.moveTo(index)
     try {
-      return this.execute(index, term, this.read(data))
+      return this.execute(index, term, decodeProposal(data))
     } catch (thrown) {
       if (thrown instanceof InvariantError) throw thrown
       const error = toCodedError(thrown)
-      this.unknown = readUnknownTypeName(error)
-      if (this.unknown !== undefined) this.applied = before
       return { answer: refusedAnswer(error.code, error.details), events: [], error }
     }
-  }
-
-  private read(data: Uint8Array): Proposal {
-    const proposal = decodeProposal(data)
-    const feature = this.knows.neededBy(proposal.command)
-    if (feature === undefined || this.knows.known.has(feature)) return proposal
-    throw new CodedError('wire.unknown_type', { what: 'feature', got: feature })
   }
 
   private execute(index: LogIndex, term: Term, proposal: Proposal): AppliedEntryResult {
@@ -140,7 +117,7 @@ export class AuthorityStateMachine {
 
   copy(): AuthorityStateMachine {
     const records = new Map(this.records())
-    return new AuthorityStateMachine({ appliedIndex: this.applied, records }, this.knows)
+    return new AuthorityStateMachine({ appliedIndex: this.applied, records })
   }
 
   /** Builds the snapshot that starts the new log at `index` after a takeover. For `wait`, see `takeover-wait.ts`. */
@@ -161,12 +138,6 @@ export class AuthorityStateMachine {
     return findTakeoverWait(this.tables)
   }
 
-  /** @throws CodedError `wire.unknown_type` when a snapshot uses a feature that this version does not know. */
-  check(records: ReadonlyMap<string, Uint8Array>): void {
-    const feature = findUnknownFeature(records, this.knows)
-    if (feature !== undefined) throw new CodedError('wire.unknown_type', { what: 'feature', got: feature })
-  }
-
   /**
    * Replaces the whole state by the records of a snapshot (`decodeSnapshot`). If one of them cannot be read, nothing is
    * replaced. The caller has already stored the records, so they do not count as changes. Changes of the old state that
@@ -182,11 +153,6 @@ export class AuthorityStateMachine {
     this.tables = after
     this.applied = appliedIndex
     return deriveSnapshotEvents(before, after, appliedIndex)
-  }
-
-  /** Features that entries of the log may use. */
-  features(): readonly string[] {
-    return [...this.tables.features.entries()].map(([name]) => name)
   }
 
   /** The number of live leases. Cheaper than `leases().length`, which sorts. */
@@ -267,9 +233,6 @@ function execute(context: ApplyContext, command: AuthorityCommand): AuthorityAns
       return admitPeer(context, command)
     case 'roster.found':
       return admitFounder(context, command)
-    case 'feature.enable':
-      context.tables.features.put(command.feature, true)
-      return acceptedAnswer()
     default:
       return isScheduleCommand(command)
         ? applyScheduleCommand(context, command)

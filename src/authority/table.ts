@@ -71,12 +71,6 @@ export class ReplicatedTable<Row> {
     this.rows.set(key, this.format.decode(value))
   }
 
-  /** Loads a row converted from an older format, and marks it as changed so that the next commit rewrites it. */
-  migrate(key: string, row: Row): void {
-    this.rows.set(key, row)
-    this.written.set(key, true)
-  }
-
   /** Every row as a record, in no particular order. */
   records(): [key: string, value: Uint8Array][] {
     return [...this.rows].map(([key, row]) => [`${this.name}/${key}`, this.format.encode(row)])

@@ -9,17 +9,12 @@ import type { RosterEntry } from './commands.ts'
 import { LegacyState } from './legacy-state.ts'
 import {
   type AuthoritySession,
-  answerPageKey,
-  answerPageNumber,
   answerPageRowFormat,
   type CachedAnswerPage,
-  decodeVersion1Session,
   type Invite,
   inviteFormat,
-  isVersion1Row,
   type Lease,
   leaseFormat,
-  logFeatureRowFormat,
   rosterFormat,
   sessionFormat,
 } from './rows.ts'
@@ -35,8 +30,6 @@ export class AuthorityTables {
   readonly answers = new ReplicatedTable<CachedAnswerPage>('answers', answerPageRowFormat)
   readonly invites = new ReplicatedTable<Invite>('invite', inviteFormat)
   readonly roster = new ReplicatedTable<RosterEntry>('roster', rosterFormat)
-  /** Features that entries of the log may use, by name. */
-  readonly features = new ReplicatedTable<true>('feature', logFeatureRowFormat)
   readonly schedules = new ReplicatedTable<Schedule>('schedule', scheduleFormat)
   readonly legacy = new LegacyState()
   private readonly all = [
@@ -45,7 +38,6 @@ export class AuthorityTables {
     this.answers,
     this.invites,
     this.roster,
-    this.features,
     this.schedules,
     ...this.legacy.tables,
   ] as const
@@ -105,18 +97,7 @@ export class AuthorityTables {
         reason: 'no table takes it',
       })
     }
-    if (table === this.sessions && isVersion1Row(value)) this.splitSession1(key, value)
-    else table.restore(key, value)
-  }
-
-  /** Migrates a session of version 0.1, which contained its answers. */
-  private splitSession1(key: string, value: Uint8Array): void {
-    const { session, answers } = decodeVersion1Session(value)
-    this.sessions.migrate(key, session)
-    for (const answer of [...answers].sort((left, right) => left.sequence - right.sequence)) {
-      const page = answerPageKey(key, answerPageNumber(answer.sequence))
-      this.answers.put(page, [...(this.answers.get(page) ?? []), answer])
-    }
+    table.restore(key, value)
   }
 
   private orderSessions(): void {

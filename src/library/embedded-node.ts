@@ -159,7 +159,7 @@ export interface EmbeddedNode {
   overview(): Promise<OverviewView>
   /**
    * Makes an invite for another machine, whose program passes it to `joinNode`.
-   * @throws CodedError `input.invalid`, `role.not_allowed`, `authority.no_leader`, `authority.feature_off`,
+   * @throws CodedError `input.invalid`, `role.not_allowed`, `authority.no_leader`,
    * `enrol.no_root_key`
    */
   invite(ttlMs: number, membership?: InvitedMembership): Promise<InviteView>

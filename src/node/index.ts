@@ -6,7 +6,6 @@
 export { AuditRecorder } from './audit/audit.ts'
 export { AuthorityClient } from './authority/authority-client.ts'
 export { AuthorityDriver } from './authority/authority-driver.ts'
-export { FeatureGate } from './authority/feature-gate.ts'
 export { isSleepLockDenied, needsPolkitRule } from './awake/sleep-locks.ts'
 export { ControlServer } from './control/control-server.ts'
 export { type ArchivedFolder, archiveDataDir, readStoppedNodeInfo } from './data-dir/archive.ts'

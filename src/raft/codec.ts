@@ -116,7 +116,7 @@ function wireOf(message: RaftMessage): readonly unknown[] {
 }
 
 /**
- * @throws CodedError `wire.malformed`, or `wire.unknown_type` for a type that only a newer version may know. The
+ * @throws CodedError `wire.malformed`, or `wire.unknown_type` for an unknown type. The
  * returned messages have the right shape; `RaftCore.step` judges whether they make sense.
  */
 export function decodeRaftFrame(bytes: Uint8Array): readonly RaftMessage[] {

@@ -126,13 +126,6 @@ describe('commands as bytes', () => {
     }
   })
 
-  it('entries of version 0.1, which are maps, can be read as well', () => {
-    for (const command of COMMANDS) {
-      const proposal: Proposal = { requester: A, request, atUnixMs: unixMs(5), command }
-      expect(decodeProposal(encode(proposal))).toEqual(proposal)
-    }
-  })
-
   it('a command that only the leader may propose is refused as a request', () => {
     for (const command of COMMANDS.filter(({ type }) => type === 'lease.expire' || type === 'roster.found')) {
       const data = encode([null, command])

@@ -1,6 +1,4 @@
-import { encode as encode01 } from 'cborg'
 import { describe, expect, it } from 'vitest'
-import { AuthorityStateMachine } from '../../src/authority/index.ts'
 import { buildLegacyPeerId, parseLegacyJoinIndex } from '../../src/authority/legacy-peer.ts'
 import { LIMITS, logIndex, parsePeerId } from '../../src/base/index.ts'
 import { LegacyReplica } from './legacy-support.ts'
@@ -24,15 +22,6 @@ describe('nodes that joined over HTTP', () => {
     expect(namesIn(all)).toEqual(['z', 'a', 'm'])
     all.replica.restart()
     expect(namesIn(all)).toEqual(['z', 'a', 'm'])
-  })
-
-  it('a name that begins with U+FEFF is complete again after an update from version 0.1', () => {
-    const name = '\ufeff\ufeffn'
-    const stored = encode01([1, name, 5, 1000, { id: name }])
-    const records = new Map([[`legacy/${name}`, stored]])
-    const machine = new AuthorityStateMachine({ appliedIndex: logIndex(5), records })
-    expect([...machine.legacy.nodes.values()]).toMatchObject([{ nodeId: name, record: { id: name } }])
-    expect(machine.peerOf(name)).toBe(buildLegacyPeerId(logIndex(5)))
   })
 
   it('a join replaces the record; fields that it leaves out are gone', () => {

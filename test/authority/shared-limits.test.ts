@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { LIMITS } from '../../src/base/index.ts'
 
-/** The limits that decide how replicas apply an entry, with the values of the version that introduced them. */
+/** The limits that decide how replicas apply an entry. */
 const SHARED = {
   addressBytesMax: 512,
   addressesMax: 16,
@@ -38,7 +38,7 @@ const SHARED = {
   usedOnceMax: 50_000,
 }
 
-/** A wider limit needs a feature and a name of its own. The older limit stays for commands without that feature (ADR 0034). */
+/** A replica applies the entries that it still has with the limits of its own version. So a change needs a new protocol and a migration. */
 it('limits that decide how replicas apply entries are the same in every version, because the states would differ', () => {
   expect(LIMITS).toMatchObject(SHARED)
 })

@@ -1,5 +1,3 @@
-/** Committed entries that no replica can read or execute, and the checks that keep such entries out of the log. */
-import { encode as encode01 } from 'cborg'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
@@ -16,16 +14,9 @@ import { A, codeOf, key, Replica } from './support.ts'
 const MARK = '\ufeff'
 const hex = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, 'hex'))
 
-/** `exec/lease/release` with `"claimer_node_id":"\ufeff"`, as a leader of version 0.1 wrote it before it ended. */
-const RELEASE_BY_MARK = hex(
-  '847834313244334b6f6f574d7462433679656a7a41424e61754a654b4b36707166374d6b4c643759554774376f6d33623354555136447783' +
-    '0405051b000001a293a988dc83120163efbbbf',
-)
-/** A lease of the key U+FEFF, as version 0.1 stored it. */
-const LEASE_OF_MARK = encode01([3, 7, MARK, A, 5000, 1_000_000, 0, 'n1', 1_005_000])
-
 const UNREADABLE: readonly [string, Uint8Array][] = [
-  ['a name that is empty to its readers', RELEASE_BY_MARK],
+  ['an empty name', encode([A, null, 5, [18, 1, '']])],
+  ['an unknown command', encode([A, null, 5, { type: 'teleport' }])],
   ['no bytes', new Uint8Array()],
   ['no CBOR', hex('ff00ff')],
   ['a field out of its bounds', encode([A, null, 5, [0, 'k'.repeat(3000), A, 5000]])],
@@ -60,14 +51,6 @@ describe('a committed entry that cannot be read', () => {
       expect(codeOf(replica.grant(A, A, '1'))).toBe('ok')
     },
   )
-
-  it('a record of version 0.1 under a key that it could not read again is still there', () => {
-    const machine = new AuthorityStateMachine({
-      appliedIndex: logIndex(9),
-      records: new Map([['lease/7', LEASE_OF_MARK]]),
-    })
-    expect(machine.leases().map(({ scopeKey }) => scopeKey)).toEqual([MARK])
-  })
 })
 
 it('a replica with an unreadable record of its own does not start without it, and names the way back', () => {

@@ -1,7 +1,6 @@
 /** Promise P10 on whole nodes in virtual time. Tasks are submitted on `a`, and a lease lasts 3 s. */
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { VirtualSteps } from '../../simulations/world/virtual-steps.ts'
-import { LOG_FEATURES } from '../../src/authority/index.ts'
 import { nodeId, present, silentLogger, unixMs } from '../../src/base/index.ts'
 import { statisticsOfTask } from '../../src/features/rollout/node/statistics.ts'
 import { createKeepAwake } from '../../src/node/compose.ts'
@@ -268,11 +267,8 @@ describe('5 voters, three off', () => {
   it.each([
     ['lease.bind is off at the submitter', 'a', { bindsTasks: false }],
     ['lease.bind is off at the worker', 'b', { bindsTasks: false }],
-    ['the worker has version 0.2', 'b', {}],
   ])('%s: the task waits for a lease, and says so', async (_, name, config) => {
     await startWithoutLeader()
-    const known = new Set([...LOG_FEATURES.known].filter((feature) => feature !== 'bound_tasks'))
-    if (!('bindsTasks' in config)) scene.mesh.versions.set(name, { ...LOG_FEATURES, known })
     scene.mesh.kill(name)
     await scene.mesh.boot(name, config)
     await run(8000)
@@ -393,7 +389,6 @@ describe('3 voters: the worker restarts', () => {
     for (const one of 'abc')
       scene.mesh.facts.set(one, {
         capabilities: { labels: ['nas'] },
-        features: [...LOG_FEATURES.known, 'option:restart'],
       })
     await run(2000)
     const request = { ...options, demand: { resources } }
@@ -431,7 +426,6 @@ describe('3 voters: the worker restarts', () => {
 
   it('a task with --restart always outlasts 12 crashes, and its folder is freed after a cancel that the worker has missed', async () => {
     await start()
-    scene.mesh.facts.set('b', { features: [...LOG_FEATURES.known, 'option:restart'] })
     await run(2000)
     const demand = { resources: { restart: 'always' as const } }
     const folder = { path: '/notes', also: [], deletes: false }

@@ -1,7 +1,6 @@
 /** `--grace` in virtual time. Leases last 3 s, and the commands use their whole grace period. */
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { LOG_FEATURES } from '../../src/authority/log-features.ts'
 import { resourcesSchema } from '../../src/base/index.ts'
 import { sleep } from '../../src/node/index.ts'
 import { asksForResources, readGraceMs, type Work } from '../../src/task/index.ts'
@@ -25,9 +24,7 @@ describe('3 voters: a task with a grace period', () => {
   let scene: TaskScene
 
   beforeEach(async () => {
-    scene = await TaskScene.start({}, {}, undefined, ({ facts }) =>
-      facts.set('b', { features: [...LOG_FEATURES.known, 'option:grace'] }),
-    )
+    scene = await TaskScene.start()
     await scene.leadByC()
   })
 

@@ -2,6 +2,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
+import { freePorts } from '../../bootstrap/bench/contestant.ts'
 import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
 import { BEFORE_0_2 } from '../../bootstrap/testbeds/released/releases.ts'
 import { encode, nodeId, silentLogger, unixMs } from '../../src/base/index.ts'
@@ -12,6 +13,7 @@ import { peerIdOfPublicKey } from '../../src/node/identity/signing-key.ts'
 import { type EmbeddableNode, startNode } from '../../src/node/start-node.ts'
 import { untilConnected } from '../e2e/support/conditions.ts'
 import { raw } from '../node/support/rpc-pair.ts'
+import { LegacyProgram } from './support/legacy-program.ts'
 import { type Machine, PATIENT } from './support/machine.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
 
@@ -35,12 +37,11 @@ describe.each(BEFORE_0_2)('a mesh of version $version gets own keys', (release) 
 
   beforeAll(async () => {
     released = await ReleasedMachines.of(release)
-    const [a, b, c, d] = ['a', 'b', 'c', 'nas'].map((name) => released.add(name)) as [
-      Machine,
-      Machine,
-      Machine,
-      Machine,
-    ]
+    // A node that is cut off cannot tell the others a new port.
+    const ports = await freePorts(4)
+    const [a, b, c, d] = ['a', 'b', 'c', 'nas'].map((name, at) =>
+      released.add(name, released.program, ports[at]),
+    ) as [Machine, Machine, Machine, Machine]
     await formMesh(a, [b, c], () => undefined)
     await d.join(a)
     await d.up()
@@ -55,19 +56,28 @@ describe.each(BEFORE_0_2)('a mesh of version $version gets own keys', (release) 
   }, STEP_MS)
 
   it(
-    '4 real nodes, updated one after another: the root key stays until the last one is updated, and then no file is left',
+    '4 real nodes, one voter behind: it catches up from a migrated log, and each node deletes the root key at its upgrade',
     async () => {
-      await expect.poll(holders, PATIENT).toEqual(['a', 'b', 'c'])
-      for (const machine of all) {
-        expect(holders()).toEqual(['a', 'b', 'c'])
-        await expect(machine.cli(['invite', '--role', 'worker'])).rejects.toThrow()
+      const [a, b, c] = all as [Machine, Machine, Machine]
+      const upgrade = async (machine: Machine): Promise<void> => {
+        await machine.end('SIGKILL')
         machine.install(TODAY)
-        await machine.end('SIGTERM')
         await machine.up()
-        await untilConnected([machine], 4)
-        expect((await machine.status()).authority.voters.toSorted()).toEqual(['a', 'b', 'c'])
+        expect(holders()).not.toContain(machine.name)
       }
-      await expect.poll(holders, PATIENT).toEqual([])
+      await expect.poll(holders, PATIENT).toEqual(['a', 'b', 'c'])
+      await c.end('SIGKILL')
+      await a.expectRuns(b)
+      const legacy = await LegacyProgram.join(a, [a, c])
+      try {
+        for (const machine of [c, a]) await upgrade(machine)
+        await legacy.expectKnown()
+      } finally {
+        await legacy.end()
+      }
+      for (const machine of [b, nas]) await upgrade(machine)
+      await untilConnected(all, 4)
+      expect((await nas.status()).authority.voters.toSorted()).toEqual(['a', 'b', 'c'])
     },
     STEP_MS,
   )

@@ -69,8 +69,6 @@ interface AuthorityClientInit {
   readonly answerHere?: LocalRequestHandler
   /** Whether the peer follows the Raft log, and so can name the leader. Defaults to true for all peers. */
   readonly mayKnowLeader?: (peer: PeerId) => boolean
-  /** Throws when `leader` runs a version that cannot decode `command`. */
-  readonly refuseForOldLeader?: (leader: PeerId, command: ClientCommand) => void
 }
 
 interface Granted {
@@ -185,11 +183,9 @@ export class AuthorityClient {
   }
 
   private async ask(until: number, body: () => ClientRequest): Promise<AuthorityAnswer> {
-    const reply = await this.tryUntil(until, (leader, timeoutMs) => {
-      const request = body()
-      this.init.refuseForOldLeader?.(leader, request.command)
-      return this.forwarding.ask(leader, request, timeoutMs)
-    })
+    const reply = await this.tryUntil(until, (leader, timeoutMs) =>
+      this.forwarding.ask(leader, body(), timeoutMs),
+    )
     if (reply.type === 'answer') return reply.answer
     throw new CodedError('wire.malformed', { what: 'authority reply', reason: 'no answer' })
   }

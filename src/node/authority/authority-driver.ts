@@ -24,14 +24,12 @@ import {
   type LogIndex,
   limitExceeded,
   type PeerId,
-  type ProtocolFeature,
   type Term,
   type UnixMs,
   unreachable,
 } from '../../base/index.ts'
 import { type Entry, type ProposeResult, RAFT_DEFAULTS, type RaftCore } from '../../raft/index.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
-import type { FeatureGate } from './feature-gate.ts'
 
 interface PendingProposal {
   readonly term: Term
@@ -65,9 +63,6 @@ interface AuthorityDriverInit {
   readonly onEvent: (event: AuthorityEvent) => void
   /** Wakes the Raft driver after a proposal. */
   readonly kick: () => void
-  readonly features: Pick<FeatureGate, 'toEnableFor' | 'refuseUnlessKnown' | 'isKnownToAll'>
-  /** Called when the next log entry needs a newer version of this program. The node must stop taking part in Raft until it is updated. */
-  readonly onOutdated: () => void
 }
 
 export class AuthorityDriver {
@@ -119,16 +114,13 @@ export class AuthorityDriver {
 
   /**
    * Proposes a command in the name of `requester`; resolves when it was applied.
-   * @throws CodedError `authority.not_leader`, `authority.overloaded`, `authority.dropped`, `authority.feature_off`.
+   * @throws CodedError `authority.not_leader`, `authority.overloaded`, `authority.dropped`.
    */
   propose(
     requester: PeerId,
     request: RequestId | undefined,
     command: ClientCommand,
   ): Promise<AuthorityAnswer> {
-    const feature = this.init.features.toEnableFor(command)
-    if (feature !== undefined)
-      return this.enable(feature).then(() => this.propose(requester, request, command))
     // Expire due leases first, so that a legacy client that waited until a lease's stated expiry finds the key free.
     if (command.type === 'exec.grant' || command.type === 'exec.renew') this.expireDue()
     return this.append({
@@ -143,23 +135,6 @@ export class AuthorityDriver {
   proposeOwn(command: Proposal['command']): Promise<AuthorityAnswer> {
     const { core, clock } = this.init
     return this.append({ requester: core.status.self, atUnixMs: clock.wall(), command })
-  }
-
-  /** Enables a log feature the first time that a command needs it. Concurrent commands may propose duplicate `feature.enable` entries, which is harmless. */
-  private async enable(feature: string): Promise<void> {
-    // A new leader must catch up first: an entry that it has not applied yet may already enable the feature.
-    if (!this.governs) throw new CodedError('authority.dropped')
-    this.init.features.refuseUnlessKnown(feature)
-    await this.proposeOwn({ type: 'feature.enable', feature })
-  }
-
-  /** Enables a feature as soon as every machine supports it. Used for features that change the mesh's automatic behaviour. */
-  enableIfKnown(feature: ProtocolFeature): void {
-    const { machine, features, logger } = this.init
-    if (!this.governs || machine.features().includes(feature) || !features.isKnownToAll(feature)) return
-    this.enable(feature).catch((thrown: unknown) =>
-      logger.debug({ feature, err: thrown }, 'the feature was not enabled; the next attempt follows'),
-    )
   }
 
   /** Converts an invite's expiry to the leader's clock, because replicas compare it with the timestamp of the leader's proposals. */
@@ -181,12 +156,10 @@ export class AuthorityDriver {
     const { machine } = this.init
     const events: AuthorityEvent[] = []
     for (const entry of entries) {
-      if (machine.outdatedBy !== undefined) break
       if (entry.index <= machine.appliedIndex) continue
       if (entry.kind === 'command') events.push(...this.applyCommand(entry))
       else machine.skip(entry.index)
     }
-    if (machine.outdatedBy !== undefined) this.init.onOutdated()
     if (this.init.clock.now() - this.savedAt >= SAVE_PAUSE_MS) await this.save()
     for (const event of events) this.init.onEvent(event)
     this.appliedWaits.reached(machine.appliedIndex)
@@ -205,9 +178,7 @@ export class AuthorityDriver {
     if (error !== undefined)
       logger.error(
         { index: entry.index, reason: error.message },
-        machine.outdatedBy === undefined
-          ? 'an entry of the replicated log cannot be applied, so all nodes skip it'
-          : 'this node is too old for the replicated log, so it applies no more entries until populi is updated here',
+        'an entry of the replicated log cannot be applied, so all nodes skip it',
       )
     const pending = this.pending.get(entry.index)
     if (this.governing !== undefined) for (const event of events) this.track(event, pending?.proposedAt)
@@ -269,7 +240,7 @@ export class AuthorityDriver {
 
   /** @throws CodedError if the snapshot cannot be installed on this node. */
   check(data: Uint8Array): void {
-    this.init.machine.check(decodeSnapshot(data))
+    decodeSnapshot(data)
   }
 
   /** Replaces the state with that of a snapshot, which is on disk already. */

@@ -40,8 +40,6 @@ interface AuthorityServiceInit {
   readonly refuseBarred: (from: PeerId, command: ClientCommand) => void
   /** Rejects lease grants that are unsafe during the wait after a takeover (`TakeoverKeyGuard.check`). */
   readonly checkKey: (from: PeerId, command: ClientCommand) => Promise<void> | undefined
-  /** Throws when `from` runs a version that is too old for the features enabled in the log. */
-  readonly refuseOutdated: (from: PeerId) => void
 }
 
 /** How long a request waits for a leader to be elected: longer than a LAN election, shorter than the client's timeout per attempt. */
@@ -69,7 +67,6 @@ export function registerAuthorityRpcs(
     if (refusal !== undefined) throw refusal
     if (driver.leader === undefined) await driver.leaderUpdate(undefined, LEADER_TIMEOUT_MS)
     if (core.role !== 'leader') return redirect()
-    init.refuseOutdated(from)
     init.refuseBarred(from, command)
     const isOpen = init.checkKey(from, command)
     if (isOpen !== undefined) await isOpen
@@ -104,8 +101,6 @@ export function registerAuthorityRpcs(
 
   rpc.handle(READ_INDEX_RPC, (_, from) =>
     read(() => {
-      // Reject a node that is too old for the log: it would wait for this index, but could never apply it.
-      init.refuseOutdated(from)
       init.tellCommit(from)
       return { type: 'read', index: driver.machine.appliedIndex }
     }),

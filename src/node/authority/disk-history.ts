@@ -22,7 +22,6 @@ import {
   type NodeRejoinState,
   readRejoinReason,
 } from './disk-warnings.ts'
-import type { FeatureGate } from './feature-gate.ts'
 import { type DuplicateProcess, PeerIntroductions } from './introductions.ts'
 import { DUPLICATE_WARNING_MS, type DuplicatedPeer, PeerProcessHistory } from './peer-generations.ts'
 import type { RaftDriver } from './raft-driver.ts'
@@ -35,7 +34,6 @@ interface DiskHistoryParts {
   readonly client: AuthorityClient
   readonly authority: AuthorityDriver
   readonly events: EventRecorder
-  readonly features: FeatureGate
   /** A getter, because the membership driver is created after this object. */
   readonly membership: () => Pick<MembershipDriver, 'members' | 'member'>
 }
@@ -73,7 +71,7 @@ export class DiskRollbackGuard {
   constructor(init: DiskHistoryInit, parts: DiskHistoryParts) {
     this.init = init
     const { stores, fatal, registry } = init
-    const { core, events, rpc, features } = parts
+    const { core, events, rpc } = parts
     const logger = init.logger.child({ room: 'disk' })
     this.parts = parts
     this.generations = new PeerProcessHistory({
@@ -82,7 +80,6 @@ export class DiskRollbackGuard {
       logger,
       core,
       meta: stores.meta,
-      version: () => features.own,
       onDoubled: (doubled) => events.doubled(doubled.peer, doubled.addresses),
     })
     this.introductions = new PeerIntroductions({
@@ -93,7 +90,6 @@ export class DiskRollbackGuard {
       core,
       onForgotten: (peer, pledge, othersVote) => this.rejoining.forgot(peer, pledge, othersVote),
       onDouble: (double) => this.doubled(double),
-      onVersion: (peer, facts) => features.heard(peer, facts),
     })
     this.rejoining = new RejoinDriver({
       ...parts,
@@ -136,8 +132,7 @@ export class DiskRollbackGuard {
   }
 
   start(): void {
-    // If only a newer version can read the saved state, the node leaves the state unchanged and stays out of Raft.
-    if (this.parts.authority.machine.outdatedBy === undefined) this.rejoining.start()
+    this.rejoining.start()
   }
 
   stop(): void {

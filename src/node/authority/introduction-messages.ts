@@ -26,14 +26,6 @@ const pledgeSchema = z.object({
   entryTerm: z.int().nonnegative().transform(term),
 })
 
-const versionFactsSchema = z.object({
-  /** Features that the process supports. */
-  knows: z.array(z.string()).readonly(),
-  /** Features that the log uses, as far as the process has applied it. */
-  uses: z.array(z.string()).readonly(),
-})
-export type PeerFeatureReport = Readonly<z.output<typeof versionFactsSchema>>
-
 const replySchema = z.object({
   /** The process that this reply is meant for. */
   process: processName,
@@ -43,13 +35,12 @@ const replySchema = z.object({
   othersVoteAt: z.int().nonnegative().transform(logIndex),
   /** True if an earlier process with the requester's peer id was just connected and never closed its connection, so it may still be running. */
   isSucceeding: z.boolean(),
-  version: versionFactsSchema,
   /** Set if another process with the requester's peer id is running. `isFirst`: the requester is the original, and may keep running. */
   double: z.object({ addresses, isFirst: z.boolean() }).optional(),
 })
 export type IntroductionReply = Readonly<z.output<typeof replySchema>>
 
-/** Asks a peer for the Raft state that it has seen from this node, to detect a disk rollback. A peer without this RPC counts as having seen none. */
+/** Asks a peer for the Raft state that it has seen from this node, to detect a disk rollback. */
 export const INTRODUCE_PROCESS_RPC = peerRequest('raft.introduce', {
   roles: ALL,
   input: introductionSchema,

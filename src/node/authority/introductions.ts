@@ -6,7 +6,7 @@
  * At startup, all connected peers must answer first, because one peer may remember a vote that this node must not cast again for
  * another peer.
  *
- * A peer that does not answer in time, or does not support the request, is used anyway. An unresponsive machine must not block
+ * A peer that does not answer in time is used anyway. An unresponsive machine must not block
  * elections, and waiting cannot recover state that no connected peer remembers.
  */
 
@@ -23,7 +23,6 @@ import { type Scheduler, sleep, type Transport } from '../transport/ports.ts'
 import {
   INTRODUCE_PROCESS_RPC,
   type IntroductionReply,
-  type PeerFeatureReport,
   PROCESS_INSTANCE_ID_RPC,
   type ProcessInstanceId,
 } from './introduction-messages.ts'
@@ -38,8 +37,6 @@ const SUCCESSION_MS = 4000
 const FIRST_MEETING_MS = 2000
 /** The maximum number of introduction attempts. Enough to outlast `SUCCESSION_MS` in `peer-generations.ts`, plus a few replies that go to the other process. */
 const TRIES = 8
-
-const VERSION_0_1: PeerFeatureReport = { knows: [], uses: [] }
 
 export type DuplicateProcess = NonNullable<IntroductionReply['double']>
 
@@ -58,8 +55,6 @@ interface IntroductionsInit {
   /** Called when `peer` has seen Raft state that is missing from this node's disk. @param othersVote true if other voters exist but the disk lists none. */
   readonly onForgotten: (peer: PeerId, pledge: DurabilityPledge, othersVote: boolean) => void
   readonly onDouble: (double: DuplicateProcess) => void
-  /** Called with what `peer` reports about its version, and with `undefined` when the connection has closed. */
-  readonly onVersion: (peer: PeerId, facts: PeerFeatureReport | undefined) => void
 }
 
 export class PeerIntroductions {
@@ -84,7 +79,7 @@ export class PeerIntroductions {
     rpc.handle(PROCESS_INSTANCE_ID_RPC, () => this.process)
     transport.onPeer(({ type, peer }) => {
       if (type === 'connected') this.meet(peer)
-      else this.leave(peer)
+      else this.meetings.delete(peer)
     })
   }
 
@@ -110,11 +105,6 @@ export class PeerIntroductions {
     this.disk = new PersistedLogSummary(savedLog)
   }
 
-  private leave(peer: PeerId): void {
-    this.meetings.delete(peer)
-    this.init.onVersion(peer, undefined)
-  }
-
   private meet(peer: PeerId): void {
     const isPresent = (): boolean => this.meetings.get(peer) === meeting
     const meeting: Promise<void> = this.ask(peer, isPresent).then(() => {
@@ -133,7 +123,6 @@ export class PeerIntroductions {
     for (let tries = 0; tries < TRIES && isPresent(); tries++) {
       const answer = await this.answerOf(peer)
       if (answer === undefined) return
-      if (isPresent()) this.init.onVersion(peer, answer.version)
       if (answer.process !== this.process || !isPresent()) continue
       if (answer.double !== undefined) this.init.onDouble(answer.double)
       if (!answer.isSucceeding) return this.compare(peer, answer)
@@ -161,7 +150,6 @@ export class PeerIntroductions {
       const error = toCodedError(thrown)
       if (!(thrown instanceof CodedError)) throw error
       logger.debug({ peer, err: error }, 'this peer did not tell what it remembers of this node')
-      if (error.code === 'wire.unknown_type') this.init.onVersion(peer, VERSION_0_1)
       return undefined
     }
   }

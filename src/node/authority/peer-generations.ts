@@ -29,7 +29,6 @@ import {
   encodePeerGenerations,
   INTRODUCE_PROCESS_RPC,
   type IntroductionReply,
-  type PeerFeatureReport,
   PROCESS_INSTANCE_ID_RPC,
   type ProcessInstanceId,
   type ProcessIntroduction,
@@ -77,8 +76,6 @@ interface PeerGenerationsInit {
   readonly logger: Logger
   readonly core: Pick<RaftCore, 'pledges' | 'status'>
   readonly meta: MetaStore
-  /** The features that this node supports and those that its log uses, as reported to peers. */
-  readonly version: () => PeerFeatureReport
   readonly onDoubled: (doubled: DuplicatedPeer) => void
   /** Called when the store failed. */
   readonly fatal: (error: CodedError) => void
@@ -176,7 +173,7 @@ export class PeerProcessHistory {
     const known = this.processes.get(peer) ?? []
     const heard = this.init.core.pledges.of(peer)
     const newest = known.at(-1)
-    // Older versions never send a process name, so record their Raft state under the placeholder `unknown`.
+    // A peer whose introduction has timed out uses Raft anyway. Its process is recorded under the placeholder `unknown`.
     if (newest === undefined)
       return heard === NO_PLEDGE
         ? []
@@ -208,7 +205,6 @@ export class PeerProcessHistory {
           now - (other.seenAt ?? Number.NEGATIVE_INFINITY) < SUCCESSION_MS && isBefore(other, generation),
       ),
       othersVoteAt: this.othersVoteAt(peer),
-      version: this.init.version(),
       ...this.doubleOf(peer, process),
     }
   }

@@ -30,7 +30,6 @@ import {
   type Snapshot,
 } from '../../raft/index.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
-import type { FeatureGate } from './feature-gate.ts'
 import { RaftTickTimer } from './raft-ticks.ts'
 import { decodeSnapshotFrame, encodeSnapshotFrame, SnapshotReceiver } from './snapshot-frames.ts'
 import { SnapshotSender } from './snapshot-sender.ts'
@@ -47,8 +46,6 @@ interface RaftDriverInit {
   readonly untilMet: (peer: PeerId) => Promise<void> | undefined
   /** Called when a message from the leader proves that this node's disk has lost entries. */
   readonly hasForgotten: (leader: PeerId) => void
-  /** Entries and snapshots are withheld from a peer whose version cannot apply them. It stays behind until it is updated. */
-  readonly features: Pick<FeatureGate, 'canRead' | 'canReadState'>
   /** Resolves when the write is durable. A snapshot in it replaces the log and the state's records in the same step. */
   readonly writeLog: (write: ReadyWrite) => Promise<void>
   /** Called just before committed entries are applied. Proposals made in this callback are sent before the applying begins. */
@@ -349,8 +346,6 @@ export class RaftDriver {
         this.sendSnapshot(message)
         continue
       }
-      if (message.type === 'append-request' && !this.init.features.canRead(message.to, message.entries))
-        continue
       const list = perPeer.get(message.to)
       if (list === undefined) perPeer.set(message.to, [message])
       else list.push(message)
@@ -370,8 +365,8 @@ export class RaftDriver {
     let snapshot: ReturnType<RaftDriverInit['makeSnapshot']> | undefined
     for (const peer of peers) {
       const isMet = this.init.untilMet(peer) === undefined
-      if (!isMet || !this.init.features.canReadState(peer) || !this.sender.hasCapacity) {
-        // The snapshot is retried when the peer answers the next heartbeat. A peer also looks too old until its version is known.
+      if (!isMet || !this.sender.hasCapacity) {
+        // The snapshot is retried when the peer answers the next heartbeat.
         this.core.snapshotFailed(peer)
         continue
       }

@@ -151,8 +151,7 @@ export class TakeoverDriver {
     const isOut = this.isOutWith(without)
     const gone = [...configuration.voters, ...configuration.votersOutgoing].filter(isOut)
     return {
-      isUsable:
-        configuration.voters.length > 0 && disks.reason === undefined && machine.outdatedBy === undefined,
+      isUsable: configuration.voters.length > 0 && disks.reason === undefined,
       lastTerm,
       lastIndex,
       // The log is also stuck if it is outdated and has no leader: an expelled machine may have taken over, and no node follows it.
@@ -208,11 +207,9 @@ export class TakeoverDriver {
     const copy = authority.machine.copy()
     // Apply all remaining log entries, even those not known to be committed: the old leader may have committed and acknowledged them.
     for (const entry of core.entriesAfter(copy.appliedIndex)) {
-      if (copy.outdatedBy !== undefined) break
       if (entry.kind === 'command') copy.apply(entry.index, entry.term, entry.data)
       else copy.skip(entry.index)
     }
-    if (copy.outdatedBy !== undefined) throw new CodedError('authority.no_takeover')
     const index = firstIndexAfterTakeover(core.status, now)
     const ttlMs = Math.max(waitMs, LIMITS.leaseTtlMsMin)
     const wait = waitMs === 0 ? undefined : { holder: self, ttlMs, grantedUnixMs: now }

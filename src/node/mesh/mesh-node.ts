@@ -8,7 +8,6 @@ import {
   AuthorityStateMachine,
   decodeSnapshot,
   expirySpanMs,
-  type LogFeatures,
   type SavedAuthorityState,
 } from '../../authority/index.ts'
 import {
@@ -43,7 +42,6 @@ import { AuthorityDriver } from '../authority/authority-driver.ts'
 import { registerAuthorityRpcs } from '../authority/authority-service.ts'
 import { AUTOPILOT_TICK_MS, AutopilotDriver } from '../authority/autopilot-driver.ts'
 import { DiskRollbackGuard } from '../authority/disk-history.ts'
-import { FeatureGate } from '../authority/feature-gate.ts'
 import { RaftDriver } from '../authority/raft-driver.ts'
 import { TakeoverDriver } from '../authority/takeovers.ts'
 import {
@@ -139,8 +137,6 @@ export interface MeshNodeInit
   readonly taskIds: TaskIdGenerator
   /** Overrides the defaults, so that a simulation can compact the log after a few entries. */
   readonly raftOptions?: Partial<RaftOptions>
-  /** Overrides the protocol features that this node supports, so that tests can simulate other versions. */
-  readonly features?: LogFeatures
   readonly logger: Logger
   readonly events: EventSink
   /** The audit log. Absent in a simulation. */
@@ -179,7 +175,6 @@ export class MeshNode {
   readonly rpc: Rpc
   readonly streams: StreamRouter
   readonly authority: AuthorityDriver
-  readonly features: FeatureGate
   readonly autopilot: AutopilotDriver
   readonly client: AuthorityClient
   readonly addresses: AddressTable
@@ -231,7 +226,6 @@ export class MeshNode {
     this.absences = new SuspendDetector({ ...init, self: init.identity.nodeId })
     this.core = createRaftCore(init)
     this.orphanedLeases = new OrphanedLeases(scheduler, init.config.driftRatio)
-    this.features = new FeatureGate(init, this)
     this.authority = this.createAuthority()
     this.raft = this.createRaftDriver()
     this.client = this.createClient()
@@ -252,7 +246,6 @@ export class MeshNode {
       rights,
       isAdmin: (peer) => registry.isAdmin(peer),
       refuseBarred: (from, command) => this.orders.refuseBarred(from, command, this.expulsions),
-      refuseOutdated: (from) => this.features.refuseOutdated(from),
       checkKey: (from, command) => this.takeovers.keys.check(from, command),
       onForgotten: (peer) => this.disks.generations.forget(peer),
     })
@@ -405,15 +398,15 @@ export class MeshNode {
   }
 
   private diskParts(): ConstructorParameters<typeof DiskRollbackGuard>[1] {
-    const { core, rpc, raft, client, authority, events, features } = this
-    return { core, rpc, raft, client, authority, events, features, membership: () => this.membership }
+    const { core, rpc, raft, client, authority, events } = this
+    return { core, rpc, raft, client, authority, events, membership: () => this.membership }
   }
 
   private createAuthority(): AuthorityDriver {
-    const { clock, scheduler, logger, config, stores, savedState, features } = this.init
+    const { clock, scheduler, logger, config, stores, savedState } = this.init
     return new AuthorityDriver({
       core: this.core,
-      machine: new AuthorityStateMachine(savedState, features),
+      machine: new AuthorityStateMachine(savedState),
       store: stores.state,
       clock,
       timeHere: this.wallClocks.here,
@@ -422,8 +415,6 @@ export class MeshNode {
       driftRatio: config.driftRatio,
       onEvent: (event) => this.onAuthorityEvent(event),
       kick: () => this.raft.kick(),
-      features: this.features,
-      onOutdated: () => void this.raft.pause(),
     })
   }
 
@@ -445,7 +436,6 @@ export class MeshNode {
       slowness: () => 1 + this.membership.localHealth,
       untilMet: (peer) => this.disks.untilMet(peer),
       hasForgotten: (leader) => this.disks.hasForgotten(leader),
-      features: this.features,
       writeLog: (write) => writeLog(stores, write),
       committed: () => this.client.committed(),
       apply: (entries) => this.authority.apply(entries),
@@ -470,7 +460,6 @@ export class MeshNode {
       leaderUpdate: (notLeader, timeoutMs) => this.authority.leaderUpdate(notLeader, timeoutMs),
       answerHere: (request) => this.answer(transport.self, request),
       mayKnowLeader: (peer) => this.init.registry.isAdmin(peer),
-      refuseForOldLeader: (leader, command) => this.features.refuseForOldLeader(leader, command),
     })
   }
 
@@ -653,7 +642,7 @@ function createAutopilot(
       shrinkDelayMs: shrinkVotersMs,
     },
     // A peer without a node record, such as a mere client of the authority, cannot replicate the log and counts as disconnected.
-    isConnected: (peer) => node.membership.isReachable(peer) && node.features.canReadState(peer),
+    isConnected: (peer) => node.membership.isReachable(peer),
     wishOf,
     kindOf: (peer) =>
       classifyVoterCandidate(

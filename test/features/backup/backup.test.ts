@@ -1,18 +1,19 @@
 /** `populi backup` and `populi restore` with real files and stores, for a mesh of one stopped machine. */
 
+import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { AuthorityStateMachine } from '../../../src/authority/index.ts'
-import { inviteFormat, logFeatureRowFormat } from '../../../src/authority/rows.ts'
+import { inviteFormat } from '../../../src/authority/rows.ts'
 import { encode, unixMs } from '../../../src/base/index.ts'
 import { type BackupMeshState, fingerprintMeshState } from '../../../src/features/backup/file/contents.ts'
 import { type Backup, readBackup } from '../../../src/features/backup/file/index.ts'
 import { planRestore } from '../../../src/features/backup/node/restore.ts'
 import { initNode } from '../../../src/library/index.ts'
-import { openStores } from '../../../src/store/index.ts'
+import { DATA_FORMAT, openStores } from '../../../src/store/index.ts'
 import { cli, type Setup } from '../../cli/support.ts'
 import { FakeControl } from '../../node/control/fake-control.ts'
 
@@ -137,6 +138,15 @@ it('a restored store waits for unknown leases, has no open invite, and keeps new
   expect(await readFile(at('second', 'populi.toml'), 'utf8')).toBe('# new\n')
 })
 
+it('a backup of a newer version is refused, and no folder is made', async () => {
+  const body = (await readFile(at('mesh.backup'))).subarray(0, -32)
+  body['populi backup\n'.length] = DATA_FORMAT + 1
+  await writeFile(at('newer.backup'), Buffer.concat([body, createHash('sha256').update(body).digest()]))
+  const { code, err } = await call(['--data-dir', at('newer'), 'restore', 'newer.backup', '--yes', ...PIPED])
+  expect([code, err]).toEqual([4, expect.stringContaining('a newer version of populi made the backup')])
+  expect(existsSync(at('newer'))).toBe(false)
+})
+
 it('a restore with another digest leaves the folder empty', async () => {
   const { carryOut } = await planRestore(at('third'), { ...backup, mesh: { ...backup.mesh, records: [] } })
   await expect(carryOut()).rejects.toMatchObject({ code: 'backup.damaged' })
@@ -146,7 +156,6 @@ it('a restore with another digest leaves the folder empty', async () => {
 it.each<[string, string, Partial<BackupMeshState>]>([
   ['backup.folder_used', 'desk', {}],
   ['backup.clock_behind', 'new', { madeUnixMs: unixMs(Date.now() + 30 * 86_400_000) }],
-  ['backup.too_new', 'new', { records: [['feature/teleport', logFeatureRowFormat.encode(true)]] }],
 ])('a restore is refused with %s', async (code, name, changed) => {
   await expect(
     planRestore(at(name), { ...backup, mesh: { ...backup.mesh, ...changed } }),

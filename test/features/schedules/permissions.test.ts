@@ -48,7 +48,15 @@ it('a machine that does not lend itself runs its own schedule, but nothing that 
     expect((await scene.type('desk', line)).err).toContain('attic: the node does not accept tasks')
   const [{ text }] = scene.row().versions
   const altered = { ...text, json: text.json.replace('sleep', 'other') }
-  const question = encode({ name: 'job', taskId: '7', dueUnixMs: 1, text: altered, cancels: false })
+  const question = encode({
+    name: 'job',
+    taskId: '7',
+    dueUnixMs: 1,
+    text: altered,
+    cancels: false,
+    version: 2,
+    isByHand: true,
+  })
   const asked = scene.mesh.get('desk').node.rpc.request(peerOf('attic'), raw('schedules.run'), question, 1000)
   await expect(done(scene.mesh, asked)).rejects.toMatchObject({ code: 'schedule.not_lent' })
   await scene.untilResults(1)

@@ -72,7 +72,6 @@ class Desk {
       transport: { onPeer } as unknown as Transport,
       clock: { now: () => this.time.now() as never, wall: () => 0 as never },
       core: { pledges: this.pledges, status: status as unknown as RaftStatus },
-      version: () => ({ knows: [], uses: [] }),
       onDoubled: (doubled) => this.doubled.push(doubled),
       fatal: (error) => this.failures.push(error),
     })

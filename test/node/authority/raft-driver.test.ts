@@ -14,18 +14,6 @@ const texts = (count: number, from = 0): readonly string[] =>
   Array.from({ length: count }, (_, at) => `text ${at + from}`)
 const SMALL = { compactEntriesMax: 20 }
 
-/** A group whose log was cut while one follower was too old to read it. */
-async function withOutdatedFollower() {
-  const group = new RaftGroup(SMALL)
-  const leader = await group.start()
-  const [old] = group.followers()
-  if (old === undefined) throw new Error('a follower')
-  group.outdated.add(old.self)
-  for (const text of texts(100)) leader.propose(text)
-  await group.time.run(2000)
-  return { group, leader, old }
-}
-
 function appendsIn(frames: readonly Frame[]): readonly number[] {
   return frames
     .filter(({ protocol }) => protocol === 'raft')
@@ -140,35 +128,23 @@ test('a node that was away while the log was cut gets a snapshot in chunks, at t
   expect(away.texts.at(-1)).toBe('after')
 })
 
-test('3 voters, one too old to read the log: it gets neither entries nor a snapshot before its update', async () => {
-  const { group, leader, old } = await withOutdatedFollower()
-  expect(leader.texts).toEqual(texts(100))
-  expect(leader.driver.core.status.baseIndex).toBeGreaterThan(50)
-  expect(old.texts).toEqual([])
-  expect(group.frames.filter(({ protocol }) => protocol === 'snapshot')).toEqual([])
-  group.outdated.delete(old.self)
-  group.disconnect(old)
-  group.connect(old)
-  await group.time.run(1000)
-  expect(old.texts).toEqual(texts(100))
-})
-
-test('a follower whose version becomes known late gets its snapshot on the same connection', async () => {
-  const { group, old: late } = await withOutdatedFollower()
-  group.outdated.clear()
-  await group.time.run(1000)
-  expect(late.texts).toEqual(texts(100))
-})
-
 test('a snapshot that falls due during an introduction is sent after it', async () => {
-  const { group, leader, old: behind } = await withOutdatedFollower()
+  const group = new RaftGroup(SMALL)
+  const leader = await group.start()
+  const [behind] = group.followers()
+  if (behind === undefined) throw new Error('a follower')
+  group.disconnect(behind)
+  for (const text of texts(100)) leader.propose(text)
+  await group.time.run(2000)
+  group.connect(behind)
+  const unmet = new Set([behind.self])
   const receive = leader.handlers.get('raft')
   if (receive === undefined) throw new Error('a handler')
   const meeting = gate()
   // The introduction begins after the follower's answer to a heartbeat, and before the leader acts on it.
   leader.handlers.set('raft', (from, bytes) => {
     const received = receive(from, bytes)
-    if (from === behind.self && group.outdated.delete(from)) group.meetings.set(from, meeting.opens)
+    if (unmet.delete(from)) group.meetings.set(from, meeting.opens)
     return received
   })
   while (group.meetings.size === 0) await group.time.run(1)

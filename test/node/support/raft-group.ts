@@ -78,10 +78,6 @@ export class Member implements Transport {
       tickMs: TICK_MS,
       slowness: () => 1,
       untilMet: (peer) => group.meetings.get(peer),
-      features: {
-        canRead: (peer, entries) => entries.length === 0 || !group.outdated.has(peer),
-        canReadState: (peer) => !group.outdated.has(peer),
-      },
       hasForgotten: () => undefined,
       writeLog: (write) => this.write(write),
       committed: () => undefined,
@@ -180,8 +176,6 @@ export class RaftGroup {
   paddingBytes = 0
   /** Snapshot frames that may be under way at once. With more, the queue is full. */
   snapshotFramesMax = Number.POSITIVE_INFINITY
-  /** Members whose version can read no entries. */
-  readonly outdated = new Set<PeerId>()
   /** Members to which the others are still introducing themselves. */
   readonly meetings = new Map<PeerId, Promise<void>>()
   private readonly cut = new Set<PeerId>()

@@ -7,12 +7,7 @@ import { taskIds } from '../../../simulations/world/incarnation.ts'
 import { MemoryDisk, openMemoryStores } from '../../../simulations/world/memory-disk.ts'
 import { VirtualGpus } from '../../../simulations/world/virtual-gpus.ts'
 import type { AuthorityCommand } from '../../../src/authority/commands.ts'
-import {
-  encodeProposal,
-  LOG_FEATURES,
-  type LogFeatures,
-  type RosterEntry,
-} from '../../../src/authority/index.ts'
+import { encodeProposal, type RosterEntry } from '../../../src/authority/index.ts'
 import {
   CodedError,
   isLimitBlocker,
@@ -236,8 +231,6 @@ export class VirtualMesh {
   private readonly taskIds = taskIds(new Random(1))
   /** Additional fields of the node's record. The node checks them once a second, as in production. */
   readonly facts = new Map<string, Partial<NodeRecord>>()
-  /** What the program on a machine knows, where it is another version; checked when it boots. */
-  readonly versions: Map<string, LogFeatures>
   /** Machines that give out cores and memory; checked when one boots. */
   readonly machines = new Map<string, MachineResourceMeter>()
   /** For machines with a wrong wall clock. */
@@ -253,12 +246,10 @@ export class VirtualMesh {
   private constructor(
     names: readonly string[],
     wallAheadMs: Readonly<Record<string, number>>,
-    versions: Readonly<Record<string, LogFeatures>>,
     roles: Readonly<Record<string, Role>>,
   ) {
     this.names = names
     this.roles = new Map(Object.entries(roles))
-    this.versions = new Map(Object.entries(versions))
     this.wallAheadMs = new Map(Object.entries(wallAheadMs))
   }
 
@@ -266,11 +257,11 @@ export class VirtualMesh {
     names: readonly string[],
     config: Partial<NodeConfig> = {},
     wallAheadMs: Readonly<Record<string, number>> = {},
-    versions: Readonly<Record<string, LogFeatures>> = {},
+    _versions: Readonly<Record<string, never>> = {},
     roles: Readonly<Record<string, Role>> = {},
     prepare: (mesh: VirtualMesh) => void = () => undefined,
   ): Promise<VirtualMesh> {
-    const mesh = new VirtualMesh(names, wallAheadMs, versions, roles)
+    const mesh = new VirtualMesh(names, wallAheadMs, roles)
     prepare(mesh)
     const roster = names.map((name) => entryOf(name))
     for (const [at, name] of names.entries()) {
@@ -316,7 +307,6 @@ export class VirtualMesh {
     leftovers: readonly LeftoverExecution[] = [],
   ): Promise<void> {
     const entry = this.get(name)
-    const features = this.versions.get(name) ?? LOG_FEATURES
     const stores = await openMemoryStores(entry.disk, { create: false })
     const life = new Incarnation(this.time, this.wallAheadMs.get(name))
     const transport = new VirtualTransport(entry.peer, life, this.net)
@@ -355,7 +345,6 @@ export class VirtualMesh {
       scheduler: life,
       random: new Random(this.nodes.indexOf(entry) * 100 + entry.life),
       taskIds: this.taskIds,
-      features,
       logger: silentLogger,
       events: { record: (event) => (entry.log ? entry.log.record(event) : entry.events.push(event)) },
       life: entry.life,
@@ -372,7 +361,6 @@ export class VirtualMesh {
         last_seen_unix_ms: 0,
         remote_execute: true,
         running_tasks: runningTasks,
-        features: [...features.known],
         ...entry.gpus.fields(),
         ...this.facts.get(name),
       }),

@@ -13,9 +13,10 @@ import {
   backupMeshStateSchema,
   summarizeBackup,
 } from './contents.ts'
-import { BACKUP_HEADER_BYTES, decryptBackup, encryptBackup, isBackup } from './seal.ts'
+import { BACKUP_HEADER_BYTES, decryptBackup, encryptBackup, isBackup, readBackupFormat } from './seal.ts'
 
 export interface Backup {
+  readonly format: number
   readonly mesh: BackupMeshState
   readonly files: BackupContents['files']
   readonly summary: BackupSummary
@@ -53,13 +54,15 @@ export async function writeBackup(path: string, init: NewBackup): Promise<Backup
 export async function readBackup(path: string, passphrase: () => Promise<string>): Promise<Backup> {
   const flaw = await flawOf(path)
   if (flaw !== undefined) throw invalidFile(path, `a file of \`populi backup\` (${flaw})`)
-  const contents = decode(
-    backupContentsSchema,
-    await decryptBackup(path, await readFile(path), passphrase),
-    'backup',
-  )
+  const bytes = await readFile(path)
+  const contents = decode(backupContentsSchema, await decryptBackup(path, bytes, passphrase), 'backup')
   const mesh = decode(backupMeshStateSchema, contents.mesh, 'backup')
-  return { mesh, files: contents.files, summary: summarizeBackup(path, mesh) }
+  return {
+    format: readBackupFormat(bytes),
+    mesh,
+    files: contents.files,
+    summary: summarizeBackup(path, mesh),
+  }
 }
 
 /** Returns the path to write the backup to, with symlinks resolved. Refuses to overwrite a file unless it is a backup or empty (`mktemp`). */

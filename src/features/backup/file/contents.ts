@@ -6,13 +6,7 @@ import { bytesSchema, encode } from '../../../base/index.ts'
 import { nodeIdField, peerIdField, scopeIdField, unixMsField } from '../../../node/control/index.ts'
 
 /** The data directory's files that a backup includes. `identity.cbor` must be last, because its presence marks the directory as set up. */
-export const BACKUP_FILE_NAMES = [
-  'populi.toml',
-  'switches.json',
-  'scope-root.key',
-  'identity.key',
-  'identity.cbor',
-] as const
+export const BACKUP_FILE_NAMES = ['populi.toml', 'switches.json', 'identity.key', 'identity.cbor'] as const
 
 const machineSchema = z.object({
   peer: peerIdField,
@@ -43,7 +37,8 @@ export type BackupMeshState = z.output<typeof backupMeshStateSchema>
 export const backupContentsSchema = z.object({
   /** An encoded `BackupMeshState`. */
   mesh: bytesSchema,
-  files: z.partialRecord(z.enum(BACKUP_FILE_NAMES), bytesSchema),
+  /** By name. A restore takes only those of `BACKUP_FILE_NAMES`. */
+  files: z.record(z.string(), bytesSchema),
 })
 export type BackupContents = z.output<typeof backupContentsSchema>
 

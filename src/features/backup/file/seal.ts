@@ -8,9 +8,9 @@
  */
 import { createCipheriv, createDecipheriv, createHash, randomBytes, scrypt } from 'node:crypto'
 import { CodedError } from '../../../base/index.ts'
+import { DATA_FORMAT } from '../../../store/index.ts'
 
 const MARK = Buffer.from('populi backup\n')
-const FORMAT = 1
 const CIPHER = 'aes-256-gcm'
 const SALT_AT = MARK.length + 1
 const NONCE_AT = SALT_AT + 16
@@ -22,9 +22,12 @@ const COST = { N: 2 ** 17, r: 8, p: 1, maxmem: 2 ** 28 }
 
 export const isBackup = (bytes: Uint8Array): boolean => MARK.equals(bytes.subarray(0, MARK.length))
 
+/** The format of the rows and files inside. It is that of the data directory from which they come. */
+export const readBackupFormat = (bytes: Buffer): number => bytes.readUInt8(MARK.length)
+
 /** @param contents a promise, so that collecting the contents overlaps with key derivation. */
 export async function encryptBackup(contents: Promise<Uint8Array>, passphrase: string): Promise<Buffer> {
-  const head = Buffer.concat([MARK, Buffer.of(FORMAT), randomBytes(BACKUP_HEADER_BYTES - SALT_AT)])
+  const head = Buffer.concat([MARK, Buffer.of(DATA_FORMAT), randomBytes(BACKUP_HEADER_BYTES - SALT_AT)])
   const [key, plain] = await Promise.all([keyOf(passphrase, head), contents])
   const cipher = createCipheriv(CIPHER, key, head.subarray(NONCE_AT)).setAAD(head)
   const body = Buffer.concat([head, cipher.update(plain), cipher.final(), cipher.getAuthTag()])
@@ -40,7 +43,7 @@ export async function decryptBackup(
   const body = bytes.subarray(0, -HASH_BYTES)
   if (body.length < BACKUP_HEADER_BYTES + TAG_BYTES || !hashOf(body).equals(bytes.subarray(-HASH_BYTES)))
     throw new CodedError('backup.damaged', { path, why: 'a part of it is missing or was changed' })
-  if (body[MARK.length] !== FORMAT) throw new CodedError('backup.too_new', { path })
+  if (readBackupFormat(body) > DATA_FORMAT) throw new CodedError('backup.too_new', { path })
   const head = body.subarray(0, BACKUP_HEADER_BYTES)
   const decipher = createDecipheriv(CIPHER, await keyOf(await passphrase(), head), head.subarray(NONCE_AT))
   decipher.setAAD(head).setAuthTag(body.subarray(-TAG_BYTES))

@@ -47,7 +47,7 @@ import {
 } from '../../../node/index.ts'
 import { syncPath } from '../../../os/index.ts'
 import { buildTakeoverLogBase, firstIndexAfterTakeover } from '../../../raft/index.ts'
-import { type NodeStores, openStores } from '../../../store/index.ts'
+import { DATA_FORMAT, type NodeStores, openStores } from '../../../store/index.ts'
 import type { Backup } from '../file/backup-file.ts'
 import {
   BACKUP_FILE_NAMES,
@@ -82,7 +82,7 @@ const clock = new SystemClock()
 
 /** Validates and plans the restore without changing anything. @throws CodedError `backup.*` */
 export async function planRestore(dataDir: string, backup: Backup): Promise<PlannedRestore> {
-  const { mesh, summary } = backup
+  const { mesh } = backup
   checkDataDirAccess(dataDir, { command: 'restore', isMaking: true })
   refuseUsed(dataDir)
   if (clock.wall() < mesh.madeUnixMs - LIMITS.restoreClockBehindMsMax)
@@ -92,9 +92,8 @@ export async function planRestore(dataDir: string, backup: Backup): Promise<Plan
     })
   const machine = new AuthorityStateMachine({
     appliedIndex: logIndex(mesh.index),
-    records: new Map(mesh.records),
+    records: await upgradeRecords(backup),
   })
-  if (machine.outdatedBy !== undefined) throw new CodedError('backup.too_new', { path: summary.path })
   const { answering, newer } = await findSurvivingMachines(backup)
   const voters = mesh.others.filter(({ isVoter }) => isVoter)
   const plan = {
@@ -108,6 +107,11 @@ export async function planRestore(dataDir: string, backup: Backup): Promise<Plan
       .map(({ name }) => name),
   }
   return { plan, carryOut: () => restore(dataDir, backup, machine) }
+}
+
+async function upgradeRecords({ format, mesh }: Backup): Promise<ReadonlyMap<string, Uint8Array>> {
+  if (format === DATA_FORMAT) return new Map(mesh.records)
+  return (await import('../../migrations/node/log/index.ts')).upgradeStateRecords(mesh.records)
 }
 
 const namesOf = (machines: readonly BackupMachine[]): readonly string[] => machines.map(({ node }) => node)
@@ -151,10 +155,10 @@ async function restore(
   }
 }
 
-/** Writes the backup's rows and verifies their fingerprint on disk. Only then is the takeover applied, which changes the rows. */
+/** Writes the backup's rows and verifies their fingerprint on disk. Only then are they replaced by the migrated ones, with the takeover applied. */
 async function fillStores(
   draft: string,
-  { mesh, summary }: Backup,
+  { format, mesh, summary }: Backup,
   machine: AuthorityStateMachine,
 ): Promise<MeshStateFingerprint> {
   const now = clock.wall()
@@ -167,7 +171,7 @@ async function fillStores(
     await stores.installSnapshot({ hardState, base, records: new Map(mesh.records) })
     await saveOrders(stores.meta, mesh.orders)
   })
-  return withStores(draft, false, async ({ state, meta }) => {
+  return withStores(draft, false, async ({ state, meta, setFormat }) => {
     const { records } = await state.load()
     const fingerprint = fingerprintMeshState({
       records: [...records],
@@ -180,8 +184,15 @@ async function fillStores(
       })
     const wait = { holder: identity.peerId, ttlMs: mesh.ttlMs, grantedUnixMs: now }
     machine.beginTakeover(index, wait, now)
+    const restored = new Map(machine.records())
+    const keys = new Set([...records.keys(), ...restored.keys()])
     await Promise.all([
-      state.commit(index, machine.takeChanges()),
+      state.commit(
+        index,
+        Array.from(keys, (key) => ({ key, value: restored.get(key) })),
+      ),
+      // The files of an earlier format are migrated at the first start, like those of any data directory.
+      format < DATA_FORMAT && setFormat(DATA_FORMAT - 1),
       saveRoster(meta, machine.roster()),
       saveTrustedSubmitters(meta, []),
       saveGuestShares(meta, []),

@@ -73,7 +73,7 @@ export const ruleEvaluatorStateSchema = z.object({
   told: timestampEntriesSchema,
   seen: timestampEntriesSchema,
   mutedUntilUnixMs: z.number(),
-  floods: timestampEntriesSchema.optional(),
+  floods: timestampEntriesSchema,
 })
 type JudgeState = z.infer<typeof ruleEvaluatorStateSchema>
 

@@ -49,7 +49,7 @@ export async function startHelper(run: ServerRun, place: GpuHelperPlacement): Pr
     // llama.cpp cannot reconnect, so even a brief disconnect ends the run.
     if (answer === undefined || starts.disconnectsOf(node.peer) !== disconnects) lose('is out of reach')
     else if (answer.listens === 'beyond_loopback') run.end(new CodedError('models.helper_exposed', about))
-    else if (answer.isHung === true) lose(`has hung for ${LIMITS.modelHelperStallMsMax / 1000} seconds`)
+    else if (answer.isHung) lose(`has hung for ${LIMITS.modelHelperStallMsMax / 1000} seconds`)
     else if (answer.mustLeave && run.stage === 'ready') void run.leave()
     else if (answer.mustLeave) run.end(run.refusal(`${node.nodeId} needs its GPU for other work`))
     return answer?.listens === 'on_loopback'

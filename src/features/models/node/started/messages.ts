@@ -21,6 +21,6 @@ export const POLL_HELPER = peerRequest('models.helper', {
     listens: z.enum(['not', 'on_loopback', 'beyond_loopback']),
     /** The helper must stop, for example because the machine's owner or another task needs the GPU. */
     mustLeave: z.boolean(),
-    isHung: z.boolean().optional(),
+    isHung: z.boolean(),
   }),
 })
