@@ -61,7 +61,7 @@ export interface OpenNodeResources {
 export type MigrationContext = Pick<
   OpenNodeResources,
   'dataDir' | 'config' | 'clock' | 'logger' | 'identity' | 'stores'
->
+> & { readonly features: readonly SettingsContributor[] }
 
 interface Migrator {
   migrate?(context: MigrationContext): Promise<void>
@@ -70,19 +70,29 @@ interface Migrator {
 /** @param givenLogger replaces the default logger. @throws CodedError `store.absent`, `store.in_use`, `store.corrupt`, … */
 export async function openNode(
   dataDir: string,
-  config: FullNodeConfig,
+  settings: { readonly config: FullNodeConfig; readonly readConfig: () => FullNodeConfig },
   features: readonly (SettingsContributor & Migrator)[],
   lifecycle: Lifecycle,
   givenLogger: Logger | undefined,
 ): Promise<OpenNodeResources> {
+  let { config } = settings
   const clock = new SystemClock()
   const identity = await loadIdentity(dataDir, clock.wall())
   const ofNode = { node: identity.nodeId }
   const logger = givenLogger?.child(ofNode) ?? createLogger({ level: config.logLevel, base: ofNode })
   warnAboutUnusedVariables(process.env, logger, features)
   releaseDiskReserveIfFull(join(dataDir, 'files'))
-  const stores = await openCurrentStores({ dataDir, config, clock, logger, identity }, features)
+  const { stores, isMigrated } = await openCurrentStores({
+    dataDir,
+    config,
+    clock,
+    logger,
+    identity,
+    features,
+  })
   lifecycle.onStop(() => stores.close())
+  // A migration may have written a setting.
+  if (isMigrated) config = settings.readConfig()
   const watch = new DataDirWatch(dataDir)
   const events = await EventLog.open(eventsPath(dataDir), { clock, logger })
   lifecycle.onStop(() => events.close())
@@ -139,10 +149,10 @@ export async function openNode(
 
 /** Opens the stores, and migrates the data directory first if it is not of today's format. */
 async function openCurrentStores(
-  node: Omit<MigrationContext, 'stores'>,
-  features: readonly Migrator[],
-): Promise<NodeStores> {
+  node: Omit<MigrationContext, 'stores'> & { readonly features: readonly Migrator[] },
+): Promise<{ stores: NodeStores; isMigrated: boolean }> {
   const { dataDir, logger } = node
+  const features: readonly Migrator[] = node.features
   const open = (): Promise<NodeStores> =>
     openStores(storePath(dataDir), {
       create: false,
@@ -150,7 +160,7 @@ async function openCurrentStores(
       onFull: (error) => logger.error({ err: error }, 'the disk is full, and the node waits for free space'),
     })
   const found = await open()
-  if (found.format === DATA_FORMAT) return found
+  if (found.format === DATA_FORMAT) return { stores: found, isMigrated: false }
   try {
     for (const feature of features) await feature.migrate?.({ ...node, stores: found })
   } finally {
@@ -162,7 +172,7 @@ async function openCurrentStores(
     migrated.format === DATA_FORMAT,
     'a node with data of an earlier format has a feature that migrates it',
   )
-  return migrated
+  return { stores: migrated, isMigrated: true }
 }
 
 function createRegistry(identity: Identity, meta: MetaStore, logger: Logger): MemberRegistry {

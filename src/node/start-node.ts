@@ -71,7 +71,7 @@ export async function startNode(options: {
   const config = readConfig()
   const lifecycle = new Lifecycle(config)
   try {
-    const opened = await openNode(dataDir, config, features, lifecycle, program?.logger)
+    const opened = await openNode(dataDir, { config, readConfig }, features, lifecycle, program?.logger)
     // An embedded node does not claim the cgroup, which belongs to the host program.
     const delegation =
       program === undefined ? await acquireDelegatedCgroup(opened.logger) : NO_CGROUP_DELEGATION

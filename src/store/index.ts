@@ -7,7 +7,7 @@
 
 export { DiskBudget, type DiskSpace, isDiskFull } from './disk-budget.ts'
 export type { HighWaterMark, Operation, StorageEngine, StoreRecordVisitor } from './engine.ts'
-export { checkFormatFile, DATA_FORMAT } from './format.ts'
+export { checkFormatFile, DATA_FORMAT, OLDEST_DATA_FORMAT } from './format.ts'
 export { requireDatabaseUnlocked } from './level-engine.ts'
 export { removeStores } from './level-folder.ts'
 export { RotatingLineLog } from './line-ring.ts'

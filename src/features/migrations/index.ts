@@ -6,7 +6,13 @@ import { guessReleasedVersion } from './core/released-greeting.ts'
 export const migrationsFeature = defineFeature({
   name: 'migrations',
   calls: {},
-  load: async () => ({ create: () => ({ handlers: {} }) }),
+  load: async () => ({
+    create: () => ({
+      handlers: {},
+      upgradeReattachState: async (state) =>
+        (await import('./node/records/tasks.ts')).upgradeReattachState(state),
+    }),
+  }),
   guessVersion: guessReleasedVersion,
   migrate: async (context) => (await import('./node/index.ts')).migrate(context),
 })

@@ -25,7 +25,7 @@ export const saveTrustedWorkers = (meta: MetaStore, peers: readonly PeerId[]): P
 
 const SHARES_KEY = 'guest-shares'
 
-const guestShareSchema = z.object({
+export const guestShareSchema = z.object({
   peer: peerSchema,
   /** Names from `[paths]`. */
   paths: z.array(z.string()).readonly(),
