@@ -16,7 +16,7 @@ export function encodeCborBytesHeader(length: number): Uint8Array {
 /** A cborg tokenizer that returns large byte strings as views instead of copies. Malformed ones are passed on to cborg, which throws. */
 export class ZeroCopyCborTokenizer extends BomPreservingTokenizer {
   constructor(bytes: Uint8Array, options: DecodeOptions) {
-    super(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length), options, 1)
+    super(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length), options)
   }
 
   override next(): Token {

@@ -8,7 +8,7 @@ import { assert, present } from './assert.ts'
 import { encodeCborBytesHeader, ZERO_COPY_BYTES_MIN, ZeroCopyCborTokenizer } from './bulk-cbor.ts'
 import { CodedError } from './errors.ts'
 import { tryFastDecodeCbor, tryFastEncodeCbor } from './plain-cbor.ts'
-import { BomPreservingTokenizer, createBomEncoders, type DecodeCount, mayContainBom } from './text-marks.ts'
+import { BOM_ENCODERS, BomPreservingTokenizer, mayContainBom } from './text-marks.ts'
 
 const DECODE_OPTIONS = {
   strict: true,
@@ -25,18 +25,14 @@ const SHORT_MAP_MAX = 0xb7
 
 const ENCODE_OPTIONS = { ignoreUndefinedProperties: true } as const
 
-/**
- * Encodes a value without its `undefined` fields.
- * @param readings how often the bytes will be decoded (see text-marks.ts): 0 for bytes that are only compared or signed, and 2 for bytes that a leader of version 0.1 may read and write again.
- */
-export function encode(value: unknown, readings: DecodeCount = 1): Uint8Array {
+/** Encodes a value without its `undefined` fields. */
+export function encode(value: unknown): Uint8Array {
   const plain = tryFastEncodeCbor(value)
   if (plain !== undefined) return plain
   const short = cborEncode(value, ENCODE_OPTIONS)
-  const bytes =
-    readings > 0 && mayContainBom(short)
-      ? cborEncode(value, { ...ENCODE_OPTIONS, typeEncoders: createBomEncoders(readings) })
-      : short
+  const bytes = mayContainBom(short)
+    ? cborEncode(value, { ...ENCODE_OPTIONS, typeEncoders: BOM_ENCODERS })
+    : short
   // For some lengths cborg returns a Buffer. Convert it, because `Buffer.slice` shares memory where `Uint8Array.slice` copies.
   return bytes.constructor === Uint8Array
     ? bytes
@@ -66,18 +62,14 @@ export function decode<Schema extends z.ZodType>(
   return validateDecoded(schema, decodeUnchecked(bytes, what), what)
 }
 
-/**
- * Decodes CBOR without schema validation, for messages that have a faster hand-written reader.
- * @param readings the same as in `encode`, or 0 to decode like version 0.1, which drops a leading U+FEFF from texts.
- * @throws as `decode`
- */
-export function decodeUnchecked(bytes: Uint8Array, what: string, readings: DecodeCount = 1): unknown {
+/** Decodes CBOR without schema validation, for messages that have a faster hand-written reader. @throws as `decode` */
+export function decodeUnchecked(bytes: Uint8Array, what: string): unknown {
   const plain = tryFastDecodeCbor(bytes)
   if (plain !== undefined) return plain
   try {
     if (!mayContainBom(bytes)) return cborDecode(bytes, DECODE_OPTIONS)
     const view = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length)
-    const tokenizer = new BomPreservingTokenizer(view, DECODE_OPTIONS, readings)
+    const tokenizer = new BomPreservingTokenizer(view, DECODE_OPTIONS)
     return cborDecode(bytes, { ...DECODE_OPTIONS, tokenizer })
   } catch (cause) {
     throw notCbor(what, cause)

@@ -333,8 +333,6 @@ export const LIMITS = {
   credentialValidityMs: 10 * 365 * 24 * 3_600_000,
   /** The clocks of two machines may be one day apart before a new credential is refused as not valid yet. */
   credentialClockSkewMs: 24 * 3_600_000,
-  /** Names of features in a request to join. Each version adds a few. */
-  featuresMax: 200,
   /** A request to join with 16 addresses of maximum length has less than 10 KiB. A larger one is refused with `limit.exceeded`. */
   enrolRequestBytesMax: 16 * KiB,
   /** The roster at its limit, in base64: 1000 machines with 16 addresses of 512 bytes each. The joining machine refuses a larger answer with `limit.exceeded`. */

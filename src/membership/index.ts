@@ -31,7 +31,6 @@ export {
   isExpectedToSleep,
   type NodeRecord,
   nodeRecordSchema,
-  supportsProtocolFeature,
 } from './node-record.ts'
 export { MEMBERSHIP_PRESETS, type MembershipOptions, resolveMembershipPreset } from './options.ts'
 export {

@@ -8,7 +8,7 @@
  * allows any text in enum-like fields (`visibility`, `trust_tier`, ...), and so does this schema.
  */
 import { z } from 'zod'
-import { isPlainData, LIMITS, type ProtocolFeature } from '../base/index.ts'
+import { isPlainData, LIMITS } from '../base/index.ts'
 
 const list = <Item extends z.ZodType>(item: Item, lengthMax: number) =>
   z.array(item).max(lengthMax).readonly().nullish()
@@ -235,7 +235,7 @@ export const nodeRecordSchema = z
     has_gpu_waiters: flag,
     /** The tasks that neither print nor use their GPUs. */
     silent_tasks: list(z.int().nonnegative(), LIMITS.gpuDevicesMax),
-    /** Why the node cannot enforce resource limits; empty when it can. Missing means that its version does not support limits. */
+    /** Why the node cannot enforce resource limits; empty when it can. */
     limit_obstacles: texts,
     /** The node's container engine: `podman` or `docker`. */
     container_engine: text,
@@ -262,9 +262,9 @@ export const nodeRecordSchema = z
     ),
     /** The cores and memory in use outside any reservation, not counting one core per task. Rounded, so that the record seldom changes. */
     other_use: z.looseObject(amount).nullish(),
-    /** The GPUs that are held back for waiting tasks, by their position in `gpus` and then `amd_gpus`. Missing means that the node has no queue for GPUs. */
+    /** The GPUs that are held back for waiting tasks, by their position in `gpus` and then `amd_gpus`. */
     gpus_held: list(z.int().nonnegative(), LIMITS.gpuDevicesMax),
-    /** For each of `gpus_held`, the id of its task, or 0. Missing before version 0.7. */
+    /** For each of `gpus_held`, the id of its task, or 0. */
     gpus_held_for: list(z.int().nonnegative(), LIMITS.gpuDevicesMax),
     on_battery: flag,
     /** Changes whenever the node's shared models change. Missing means that it shares none. */
@@ -277,8 +277,6 @@ export const nodeRecordSchema = z
       }),
       LIMITS.wakeCardsMax,
     ),
-    /** The protocol features that the node's version supports (`base/features.ts`). Missing means none: version 0.1. */
-    features: texts,
     /** Rises with each change within one incarnation. Set when the record is published. */
     record_version: count,
   })
@@ -288,10 +286,6 @@ export const nodeRecordSchema = z
   )
 
 export type NodeRecord = Readonly<z.output<typeof nodeRecordSchema>>
-
-/** Whether the record's node supports `feature`. False if there is no record. */
-export const supportsProtocolFeature = (record: NodeRecord | undefined, feature: ProtocolFeature): boolean =>
-  record?.features?.includes(feature) === true
 
 /** Whether the machine is expected to sleep: it is a laptop or workstation, or has opted out of voting. */
 export const isExpectedToSleep = (record: NodeRecord | undefined): boolean =>

@@ -28,5 +28,5 @@ export function encodeRecordForSigning(
   version: number,
   record: NodeRecord,
 ): Uint8Array {
-  return encode(['populi node record 1', peer, generation, version, record], 0)
+  return encode(['populi node record 1', peer, generation, version, record])
 }

@@ -1,6 +1,6 @@
 /** The composition root: wires the node core to the real network, disk and OS adapters, and to the features. It starts nothing. */
 
-import { CodedError, formatNoticeLines, LIMITS, notice, PROTOCOL_FEATURES } from '../base/index.ts'
+import { CodedError, formatNoticeLines, LIMITS, notice } from '../base/index.ts'
 import { countNumbersInRanges } from '../base/values/index.ts'
 import type { CgroupDelegation } from '../exec/index.ts'
 import { createFacade, type Facade, withEnrolAudit } from '../http/index.ts'
@@ -35,7 +35,7 @@ import { AllowedNetworks, listUnusedOverlayAddresses } from './policy/networks.t
 import { createSwitchControl } from './policy/switching.ts'
 import { ROLE_TABLE } from './roles/role-table.ts'
 import { unpredictableTaskIds } from './submitter/task-ids.ts'
-import { allTaskOptions, requiredFeature } from './task-options/index.ts'
+import { allTaskOptions } from './task-options/index.ts'
 import { VERSION } from './version.ts'
 import { createInterruptionExplainer } from './worker/interruptions.ts'
 
@@ -66,9 +66,7 @@ export async function composeNode(
   ]
   const peerAddresses = (): readonly string[] => network.addresses()
   const taskOptions = allTaskOptions(features)
-  const ofOptions = taskOptions.flatMap((option) => requiredFeature(option) ?? [])
-  const protocolFeatures = [...new Set([...Object.keys(PROTOCOL_FEATURES), ...ofOptions])]
-  const node = await createMeshNode(opened, { network, execution, delegation, facadeUrls, protocolFeatures })
+  const node = await createMeshNode(opened, { network, execution, delegation, facadeUrls })
   // A node with the submitter role never runs other nodes' tasks, whatever its settings say.
   if (node.rights.role === 'submitter') opened.switches.useRemote({ lends: false })
   lifecycle.onStop(() => (node.orders.isOut(identity.peerId) ? writeLeftMeshMarker(dataDir) : undefined))
@@ -161,7 +159,6 @@ export async function composeNode(
 }
 
 interface Adapters {
-  readonly protocolFeatures: string[]
   readonly network: MeshNetwork
   readonly execution: ExecutionParts
   readonly delegation: CgroupDelegation
@@ -198,7 +195,7 @@ async function createMeshNode(opened: OpenNodeResources, adapters: Adapters): Pr
 
 function ownRecord(
   { identity, config, clock, registry }: OpenNodeResources,
-  { network, execution, facadeUrls, protocolFeatures }: Adapters,
+  { network, execution, facadeUrls }: Adapters,
   runningTasks: number,
 ): NodeRecord {
   const isAdmin = registry.isAdmin(identity.peerId)
@@ -224,7 +221,6 @@ function ownRecord(
     voter_policy: isAdmin ? config.voterPolicy : 'never',
     ...(config.isVoterPolicySet && { voter_policy_set: true }),
     witness: isAdmin && config.witness,
-    features: protocolFeatures,
     ...buildWithheldRecordFields(execution.devices.withheld()),
   }
 }

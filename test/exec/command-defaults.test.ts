@@ -106,7 +106,7 @@ describe('a command starts in', () => {
     expect(await printedBy(defaults, 'pwd', { startsAtHome })).toEqual([chosen])
   })
 
-  test('the folder of the node when version 0.1 submitted it, or the account has no home', async () => {
+  test('the folder of the node when it hosts functions, or the account has no home', async () => {
     expect(await printedBy(readCommandDefaults(NOTHING), 'pwd')).toEqual([process.cwd()])
     const homeless = mkdtempSync(join(temporaryDirectory(), 'home-'))
     rmSync(homeless, { recursive: true })

@@ -147,7 +147,6 @@ export const ADDITIVE_FIELDS: readonly string[] = [
   'amd_gpu_free_mib',
   'lending',
   'fleet_role',
-  'features',
   'rejoining',
   'copy_at',
   'laptop',

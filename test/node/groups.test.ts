@@ -114,12 +114,6 @@ describe('3 machines: before its start, a group', () => {
     expect(scene.starts).toEqual([])
   })
 
-  it('is never offered to an older version, which would start at once', async () => {
-    mesh.facts.set('c', { features: [] })
-    await mesh.time.run(3000)
-    expect((await scene.finish(scene.submit(SHORT))).error).toContain('no part in tasks on several machines')
-  })
-
   it('is given back by the workers when its submitter dies, and runs after the restart', async () => {
     mesh.link('b', 'c', false)
     const group = scene.submit(SHORT)

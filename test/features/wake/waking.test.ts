@@ -99,22 +99,6 @@ describe('3 nodes, of which desk sleeps and rover is in another network', () => 
     expect(await endOf(scene, task)).toBe('completed on desk')
   })
 
-  it('a node of 0.2 is not asked to send, and the task wakes desk as soon as that node is updated', async () => {
-    const scene = await WakeScene.start()
-    const features = scene.mesh.get('nas').node.membership.member(scene.mesh.get('nas').peer)
-      ?.record?.features
-    scene.mesh.facts.set('nas', { features: features?.filter((name) => name !== 'waking') })
-    await scene.suspend('desk')
-    await expect(scene.wake('desk')).rejects.toThrow(
-      'no machine that is awake in the network of desk (192.168.1.0/24)',
-    )
-    const task = scene.submit({ on: 'desk' })
-    await scene.mesh.time.run(5000)
-    expect([task.task.record.reason, scene.packets]).toEqual(['worker_not_woken', []])
-    scene.mesh.facts.delete('nas')
-    expect(await endOf(scene, task)).toBe('completed on desk')
-  })
-
   it('nas sends too when the hotel uses the addresses of the home', async () => {
     const scene = await WakeScene.start()
     scene.machine('rover').cidr = '192.168.1.77/24'
