@@ -28,6 +28,14 @@ describe('the rule about code finds', () => {
       expect(checkCode(sample({ [path]: `f()\n${text}` }))).toEqual([expect.stringContaining(`${path}:2: `)])
   })
 
+  test.each(['// Version 0.1 wrote none.', '// Missing before 0.7.0.', "since: '0.4'"])(
+    'a past version outside the migrations: %s',
+    (text) => {
+      expect(checkCode(sample({ 'src/task/x.ts': text }))).toHaveLength(1)
+      expect(checkCode(sample({ 'src/features/migrations/x.ts': text }))).toEqual([])
+    },
+  )
+
   test('a test that is to come or must fail', () => {
     const text = "test.todo('x')\n  it.fails('x', f)\ntest('x', f)"
     expect(checkCode(sample({ 'test/raft/x.test.ts': text }))).toHaveLength(2)

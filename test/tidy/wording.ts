@@ -1,9 +1,17 @@
 /** What must not stand in the code: errors without a code, ways around the compiler, forgotten reminders, paths of one machine. */
+import { RELEASES } from '../../bootstrap/testbeds/released/releases.ts'
 import { type Finding, matchingLines, type TextFile } from './repository.ts'
 
 const PRODUCTION = /^(src|bootstrap|simulations)\/.*\.tsx?$/
 const CODE = /\.(tsx?|md)$/
 const TEST = /^test\/.*\.ts$/
+const NOT_MIGRATIONS = /^src\/(?!features\/migrations\/)/
+
+const RELEASED = RELEASES.map(({ version }) => RegExp.escape(version.replace(/\.\d+$/, ''))).join('|')
+const PAST_VERSION = new RegExp(
+  `\\b(versions?|populi|before|since|until) (${RELEASED})(\\.\\d+)?\\b(?! s)|['"](${RELEASED})(\\.\\d+)?['"]`,
+  'i',
+)
 
 /** The linter finds `any`, tests that are skipped, and timers in tests. */
 const RULES: readonly (readonly [where: RegExp, what: RegExp, why: string])[] = [
@@ -16,6 +24,7 @@ const RULES: readonly (readonly [where: RegExp, what: RegExp, why: string])[] = 
     'a sentence that begins without its subject',
   ],
   [CODE, /\b(design|behaviour) §/, 'a citation that a reader of this repository cannot open'],
+  [NOT_MIGRATIONS, PAST_VERSION, 'a past version: only the migrations know those'],
   [TEST, /^\s*(test|it|describe)\.(todo|fails)\b/, 'every test runs, or is removed'],
 ]
 
