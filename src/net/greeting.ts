@@ -1,6 +1,6 @@
 /**
  * The greeting tells the protocol number and the version of a node to an admitted peer. It is the agent version of libp2p's identify,
- * and must never change, because nodes of every protocol read it (docs/internals/greeting.md).
+ * and must never change, because nodes of every protocol read it (docs/internals/cluster.md).
  */
 import type { Identify } from '@libp2p/identify'
 import type { Connection } from '@libp2p/interface'
