@@ -102,8 +102,6 @@ export const NOTICES = {
     'files.deleted':
       '`--delete` has deleted {paths}; `populi files {task} --to FOLDER` restores them while the store has space',
     'files.not_deleted': '{what}, but {cause}',
-    'files.repaired':
-      'a power cut had damaged these results of earlier tasks, and they were restored from the store: {paths}',
     'files.decomposed':
       'Linux does not find these names as people type them, because they are stored in the Unicode form NFD; rename them, or use a pattern: {paths}',
     'files.old_node': '{node} needs an update{effect}',

@@ -27,7 +27,6 @@ const TESTED_BY: Partial<Record<NoticeCode, readonly [file: string, expected: st
   'files.restarted': ['e2e/experiments', 'was restarted on attic'],
   'files.checkpoints_unused': ['features/files/process/damage', 'files.checkpoints_unused'],
   'files.checkpoints_downloaded': ['e2e/results', 'downloaded as of its last checkpoint'],
-  'files.repaired': ['features/files/process/damage', 'were restored from the store:'],
   'files.decomposed': ['e2e/experiments', '/NFD'],
   'files.old_node': ['features/files/node/task-inputs', 'files.old_node'],
   'files.moved_on_worker': ['features/files/process/reenter', 'is now called'],

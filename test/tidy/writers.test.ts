@@ -18,7 +18,6 @@ const UNSYNCED: Readonly<Record<string, string>> = {
   'src/features/environments/node/build/installer.ts': 'the installer reads the list at once',
   'src/features/environments/node/download-main.ts': 'the store syncs the entry',
   'src/features/environments/node/layer.ts': 'each attempt writes its layer again',
-  'src/features/environments/node/released/builds.ts': 'without its marker, a build is compared again',
   'src/features/environments/node/store.ts': 'a record counts only in its boot until `sync` has run',
   'src/features/environments/node/task-environment.ts': 'each attempt writes its layer again',
   'src/features/files/node/same-path/builds.ts': 'a build folder is a cache',

@@ -88,7 +88,8 @@ describe.each(SINCE_0_6)(
     it('a new task has the same packages, and only a changed data set is transferred', async () => {
       const { requests } = index
       expect(await start('run', SHOW)).toBe(shown)
-      expect(index.requests).toBe(requests)
+      // A build of version 0.6 does not say which files its packages have, so it is made once more.
+      if (release.version !== '0.6.0') expect(index.requests).toBe(requests)
       writeFileSync(pathOf('set', 'rows'), 'changed\n')
       expect(await start('run', SHOW)).toMatch(/^tiny 1\nchanged\n/)
     })

@@ -1,4 +1,4 @@
-/** Folders, results and checkpoints between version 0.2 and today's, and across an update. */
+/** Folders, results and checkpoints of version 0.2 across an update. */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -14,14 +14,12 @@ describe.each(RELEASES.filter(({ version }) => version.startsWith('0.2.')))('ver
   let released: ReleasedMachines
   let desk: Machine
   let attic: Machine
-  let nas: Machine
 
   beforeAll(async () => {
     released = await ReleasedMachines.of(release)
     desk = released.add('desk')
     attic = released.add('attic')
-    nas = released.add('nas', TODAY)
-    await formMesh(desk, [attic, nas], () => undefined)
+    await formMesh(desk, [attic], () => undefined)
   }, STEP_MS)
 
   afterAll(() => released?.end(), STEP_MS)
@@ -63,31 +61,8 @@ describe.each(RELEASES.filter(({ version }) => version.startsWith('0.2.')))('ver
       .poll(() => readdirSync(join(machine.dataDir, 'files/checkpoints', id, 'complete')), PATIENT)
       .toEqual(['model'])
 
-  it.each(['worker', 'submitter'])(
-    '3 real nodes: as the %s, it exchanges folders, results, checkpoints and copies with today’s version',
-    async (role) => {
-      const [from, on] = role === 'worker' ? [nas, attic] : [desk, nas]
-      const { folder, type, read, run, running } = project(role)
-      const id = await running(from, on, ['--checkpoint', 'runs'], CHECKPOINT)
-      await hasCheckpoint(from, id)
-      await type(from, 'cancel', id)
-      await type(from, 'files', id, '--get')
-      expect(read('runs/model')).toBe('step\n')
-      for (const day of ['mon', 'tue'])
-        await run(from, on, `mkdir -p runs; echo ${day} | tee -a notes >runs/${day}`)
-      expect([read('notes'), readdirSync(join(folder, 'runs'))]).toEqual([
-        'first\nmon\ntue\n',
-        ['model', 'mon', 'tue'],
-      ])
-      for (const _ of [1, 2]) await type(from, 'cp', 'runs', `${on.name}:${folder}/there`)
-      await type(from, 'cp', `${on.name}:${folder}/there/tue`, 'back')
-      expect(read('back')).toBe('tue\n')
-    },
-    STEP_MS,
-  )
-
   it(
-    '3 real nodes: its copies, results and checkpoints are used after the update',
+    '2 real nodes: its copies, results and checkpoints are used after the update',
     async () => {
       const { type, read, run, running } = project('updated')
       await run(desk, attic, 'mkdir runs node_modules; echo old >runs/log; echo built >node_modules/tool')

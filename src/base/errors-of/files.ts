@@ -105,12 +105,6 @@ export const FILE_TRANSFER_ERRORS = {
     6,
     '`populi retry ID` on the machine where the task was typed uploads its files and runs it again',
   ),
-  'files.damaged_here': entry(
-    'results of an earlier task are empty or end in NUL bytes, as after a power cut: {paths}',
-    409,
-    6,
-    '`populi cp TASK:PATH .` fetches each while its worker still has it; otherwise restore or delete them, or accept them with `touch`',
-  ),
   'files.log_damaged': entry(
     'the list of results in {path} is damaged',
     500,

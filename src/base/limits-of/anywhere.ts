@@ -42,8 +42,6 @@ export const ANYWHERE_LIMITS = {
   keeperVerdictsKeptMs: 90 * DAY_MS,
   /** Hand-over decisions that one keeper remembers. The oldest ones are deleted. */
   keeperVerdictsMax: 10_000,
-  /** How long a keeper keeps its copy of a folder after the last upload or download. */
-  keeperCopyKeptMs: 14 * DAY_MS,
-  /** How long a keeper keeps a copy of a folder that has results that were not downloaded. */
+  /** How long a keeper keeps results that were not downloaded. */
   gatheredResultsKeptMs: 90 * DAY_MS,
 } as const

@@ -243,8 +243,6 @@ export const FILES_LIMITS = {
   collectionReserveBytes: 8 * MiB,
   /** How long a stopping worker waits for a submitter to fetch the last checkpoint: about 3 GiB on a gigabit network. After it, another machine begins with the checkpoint before. */
   lastCheckpointMsMax: 30_000,
-  /** Files and folders directly in the folder of the checkpoints. Those above the limit are not transferred until others are deleted. */
-  checkpointsMax: 256,
   /** Results up to this size are downloaded automatically. Larger ones wait on the worker until a user asks for them, because a laptop may lack the space. */
   resultDownloadBytesMax: 20 * 1024 * MiB,
   /** A task's other files move with its checkpoints, up to this size more than those have. A best model thus always fits, and a large cache does not cross the network at each save. */

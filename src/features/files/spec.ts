@@ -92,7 +92,7 @@ export const storedFilesViewSchema = z.lazy(() =>
         leftMs: count,
         /** Further files are still in the copy of their folder. */
         isUncollected: optional(z.boolean()),
-        /** The folder with these results on that machine. Absent before version 0.4. */
+        /** The folder with these results on that machine. */
         path: optional(text),
       }),
     ),

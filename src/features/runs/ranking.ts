@@ -173,7 +173,7 @@ function listInputDifferences(runs: readonly RunFacts[]): string[] {
     `; \`populi diff ${one.taskId} ${other.taskId}\` compares two of them`
   const datasets = runs.flatMap(({ task }) => (task.datasets ?? []).map((one) => ({ ...one, task })))
   for (const [name, all] of Map.groupBy(datasets, (one) => one.name)) {
-    // A state of version 0.6 is shorter, and can match two that differ.
+    // A state without its second part is shorter, and can match two that differ.
     const one = all.reduce((longest, next) => (next.state.length > longest.state.length ? next : longest))
     const other = all.find(({ state }) => !isSameDatasetState(state, one.state))
     if (other !== undefined)

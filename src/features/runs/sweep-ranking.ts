@@ -23,7 +23,7 @@ interface RankingRequest {
   readonly by: string | undefined
   readonly direction: Direction | undefined
   readonly readsOutput: boolean
-  /** Reads the tasks for which no machine has values, such as those of an older node. */
+  /** Reads the tasks for which no machine has values. */
   readonly readUnrecorded: (tasks: readonly TaskView[]) => Promise<readonly RunMetrics[]>
 }
 

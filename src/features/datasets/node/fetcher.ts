@@ -108,7 +108,6 @@ export class DatasetFetcher {
     const { dataset, record, signal } = request
     const source = this.findSource(request)
     const key = deriveKey(source, dataset.path)
-    await this.versions.upgrade(key)
     let [failures, changes, mostBytes, toldAt] = [0, 0, 0, Number.NEGATIVE_INFINITY]
     let awayAt: number | undefined
     let diskFailedAt: number | undefined

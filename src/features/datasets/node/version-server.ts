@@ -19,7 +19,6 @@ export function serveVersions(
   const context = buildPeerContext(host)
   rpc.handle(LIST_VERSIONS, async ({ source, path }) => {
     const key = deriveKey(source, path)
-    await versions.upgrade(key)
     return {
       versions: store
         .listComplete(key)

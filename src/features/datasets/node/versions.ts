@@ -62,20 +62,6 @@ export class DatasetVersions {
     return await this.files().transfers.client.call('checkDataset', { version: folder }).finally(release)
   }
 
-  /** Gives the versions of 0.6 today's state, which their records are enough for. */
-  async upgrade(key: string): Promise<void> {
-    for (const { folder, title, summary: old } of this.store.listComplete(key)) {
-      if (old.state.includes('-')) continue
-      const release = this.store.hold(folder)
-      try {
-        const summary = await this.files().transfers.client.call('summarizeDataset', { version: folder })
-        if (summary) this.store.save(folder, { title, summary })
-      } finally {
-        release()
-      }
-    }
-  }
-
   /** @returns `undefined` if the sender is off, or goes off meanwhile. @throws CodedError */
   async sync(request: SyncRequest, wish: Wish): Promise<Synced | undefined> {
     const peer = wish.offer?.peer ?? request.source

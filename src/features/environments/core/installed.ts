@@ -13,7 +13,7 @@ const packageSchema = z.object({
   version,
   /** Set if it came from no index. */
   url: url.optional(),
-  /** Separated by dots: the hashes of its wheel's tags, of its files and of those that no build generates, and the platform tag unless the wheel is pure. Absent if its origin is certain, and before version 0.7. */
+  /** Separated by dots: the hashes of its wheel's tags, of its files and of those that no build generates, and the platform tag unless the wheel is pure. Absent if its origin is certain. */
   digest: z.string().max(LIMITS.idBytesMax).optional(),
 })
 export type Package = z.output<typeof packageSchema>
@@ -43,7 +43,7 @@ export const installedSchema = z.object({
     .array(z.tuple([z.string().regex(/^(\w[^/\0]*\/)*[^/\0]+\.py$/), z.string()]))
     .max(LIMITS.uploadedPackageFilesMax)
     .optional(),
-  /** The same for other files. A worker of version 0.6 would refuse the record if they were in `edits`. */
+  /** The same for other files. */
   dataEdits: z
     .array(z.tuple([z.string().regex(/^(\w[^/\0]*\/)+[^/\0]+\.\w+$/), z.string()]))
     .max(LIMITS.uploadedPackageFilesMax)
@@ -62,7 +62,7 @@ export const localPackagesSchema = z.object({
   sources: z.array(z.object({ path: z.string(), stamp: z.string(), isEditable: z.boolean() })),
   /** Those that the task lacks, each with the cause. */
   absent: z.array(z.string()),
-  /** Those of all of them. Absent before version 0.7. */
+  /** Those of all of them. */
   names: z.array(z.string()).optional(),
 })
 export type LocalPackages = z.output<typeof localPackagesSchema>
@@ -119,7 +119,7 @@ export const listVersions = ({ python, conda = [], packages }: Installed): Recor
   ...Object.fromEntries(packages.map((one) => [one.name, describeVersion(one)])),
 })
 
-/** Version 0.6 has recorded URLs with their tokens. */
+/** A URL is shown without its token, and without the variable that stands for it. */
 const describeVersion = ({ version, url, digest }: Package): string =>
   url === undefined
     ? version

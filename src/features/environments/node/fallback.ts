@@ -12,7 +12,7 @@ export interface WorkerPackage extends Package {
   readonly info?: string | undefined
 }
 
-/** @param cause why the build has failed. A record of version 0.6 does not say what is private. */
+/** @param cause why the build has failed. */
 export function findPrivatePart(
   { privateParts, indexes = [] }: PythonEnvironment,
   cause: string,

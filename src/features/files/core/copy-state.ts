@@ -27,8 +27,6 @@ export const copyStateSchema = z.object({
   /** When it was last filled, and when its last command ended, by the clock that stamps its files. */
   filledMs: z.number().optional(),
   endedMs: z.number().optional(),
-  /** Written up to version 0.6: at this time, the command was running and its complete checkpoints were on disk. */
-  syncedMs: z.number().optional(),
 })
 export type CopyState = Readonly<z.infer<typeof copyStateSchema>>
 
@@ -65,7 +63,7 @@ export function nextCopyState(state: CopyState, event: CopyEvent): CopyState | u
   switch (event.type) {
     case 'filled': {
       const { atMs: filledMs, git, server = state.server } = event
-      return phase === 'filling' ? { ...state, filledMs, git, server, syncedMs: undefined } : undefined
+      return phase === 'filling' ? { ...state, filledMs, git, server } : undefined
     }
     case 'start':
       return phase === 'filling' ? { ...state, phase: 'in_use' } : undefined

@@ -143,7 +143,7 @@ function planDelete(record: TaskRecord, attempt: number | undefined): DownloadPl
 function planCheckpoints(record: TaskRecord, isAsked: boolean): DownloadPlan {
   const { folder: { checkpoint, home } = {}, work, state, earlier = [] } = record
   if (uploadedFolderOf(work)?.checkpoint === undefined || !isFinal(state)) return NONE
-  // Version 0.2 did not record fetched checkpoints, so a request checks even if the record lists none.
+  // A crash can come between the fetch of a checkpoint and its record, so a request checks even if the record lists none.
   const mayHaveAny =
     isAsked || checkpoint !== undefined || [...earlier, record].some((one) => one.outcome?.files)
   // The task's results are newer than its checkpoints.

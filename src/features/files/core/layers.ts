@@ -27,10 +27,8 @@ interface Submitted {
   readonly edited: readonly (readonly [path: string, edited: number, rewritten: number])[]
   /** The snapshot paths that already contain results of the `--after` tasks. */
   readonly pinned: readonly string[]
-  /** For each of `pinned`, when its command ended. Absent before version 0.7. */
+  /** For each of `pinned`, when its command ended. */
   readonly pinnedAtMs?: readonly number[] | undefined
-  /** Absent for a task of version 0.4, which gets no results of later submissions. */
-  readonly buildsOnOthers?: boolean | undefined
   readonly isRepeat?: boolean | undefined
 }
 
@@ -127,7 +125,7 @@ export class LayeredFolder {
     if (submission === submitted.task) return 'own'
     if (submitted.isRepeat) return undefined
     if (order < submitted.order) return 'earlier'
-    return order > submitted.order && submitted.buildsOnOthers ? 'later' : undefined
+    return order > submitted.order ? 'later' : undefined
   }
 
   /** Layers must be added in the order in which their commands ended. */
@@ -210,7 +208,6 @@ export class LayeredFolder {
         holder: this.pinned.get(path) ?? (this.versions.has(path) ? 'other' : 'submission'),
         edit: isSince(this.rewritten) ? 'rewritten' : isSince(this.edited) ? 'appended' : undefined,
         isSubmittedCode: source === 'later' && isCode(this.at(path, 0), this.hasModes),
-        buildsOnOthers: this.submitted.buildsOnOthers === true,
         changesFolder: () => layer.changesFolder(path, current),
       },
     )

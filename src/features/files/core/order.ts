@@ -1,5 +1,5 @@
 /**
- * The released format of a submission's place among those of its folder. It is one number: the Unix time in ms, made unique, with a
+ * The stored form of a submission's place among those of its folder. It is one number: the Unix time in ms, made unique, with a
  * fraction for a retry at a keeper. Other code only compares two orders.
  */
 

@@ -106,8 +106,6 @@ export interface InputPolicy extends DeletionPolicy {
   readonly isInterrupted: boolean
   /** The command that wrote the local version has ended after this one, or was even submitted after that. */
   readonly outdatedBy: 'rival' | 'successor' | undefined
-  /** `false` for a task of version 0.4, whose running attempts must keep the inputs that they were given. */
-  readonly buildsOnOthers: boolean
   /** The result is a folder that is new, or has a new mode. */
   changesFolder(): boolean
 }
@@ -359,7 +357,7 @@ function reconcileInput(versions: Versions, input: InputPolicy): Decision {
   // The user has asked for these results, so they outrank even an edit.
   if (isNamed)
     return decide('take', collision(), edit && (local !== undefined || result === 'file') && 'hiddenEdit')
-  if (input.buildsOnOthers && continuesInput(versions, input)) return decide('take')
+  if (continuesInput(versions, input)) return decide('take')
   // No stranger replaces what the task was submitted with or has asked for.
   if (source === 'later' || holder === 'after' || holder === 'own') return decide('skip')
   // The user's edit came after that command. A folder that the user has deleted comes back, because the deletion did not cover later results.

@@ -177,7 +177,7 @@ class FilesStep implements AttemptStep {
     const { files, samePath } = this.parts
     files.resume(this.init.record, copy)
     samePath?.restore(this.init.record, paths)
-    // This also takes its database again, and finds the path of a command that a version before 0.7 has started.
+    // This also takes its database again.
     samePath?.choosePath(this.init.record, samePath.databaseEnds).catch(() => undefined)
     this.sendLiveFiles()
     return { copy: this.describeCopy(copy.folder) }

@@ -251,7 +251,7 @@ export class FolderSnapshots {
         tasks: rangesOfTask(task),
         withPaths: true,
       })
-      // Versions before 0.4 had no result log.
+      // The result log keeps only the newest results.
       const conflicts = (logged?.receipt ?? task.folder?.home)?.beside ?? []
       servers.push({ task, downloaded: logged?.paths ?? [], conflicts })
     }

@@ -58,7 +58,7 @@ import { LiveSender } from './live/sender.ts'
 import { Locales } from './locales.ts'
 import { DELETE_SERVER_DATA, FILES_STREAM, type PathRequest } from './messages.ts'
 import { handleSnapshotRequest } from './pool-snapshots.ts'
-import { mayDeliverResults, mayWriteResults, ResultTransfers } from './result-transfers.ts'
+import { mayDeliverResults, ResultTransfers } from './result-transfers.ts'
 import { resultsIdOf } from './results-id.ts'
 import { mayRunProgram } from './same-path/facts.ts'
 import { requireMount, SamePath } from './same-path/same-path.ts'
@@ -158,15 +158,8 @@ export function create(host: Host): FeatureParts<typeof FILES_CALLS, FilesServic
     sendLiveFiles: (record) => new LiveSender(context, record),
     logger,
   }
-  const listWrittenFolders = () =>
-    new Set(submitter.records().flatMap((one) => (one.folder && mayWriteResults(one) ? one.folder.path : [])))
   const kept = new KeptFilesManager(context)
-  const listNeeds = () => ({
-    ...workerFiles.needs(),
-    tasks: openTasks(),
-    unfinished: [...submitter.unfinished().map(({ task }) => task.taskId), ...keeperFiles.offered().keys()],
-    folders: [...listWrittenFolders(), ...keeperFiles.updating],
-  })
+  const listNeeds = () => ({ ...workerFiles.needs(), tasks: openTasks() })
   node.rpc.handle(DELETE_SERVER_DATA, async ({ server, hasImage }) => {
     const running = workerFiles.findRunningServer(server)
     if (running !== undefined)

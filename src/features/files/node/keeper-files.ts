@@ -44,14 +44,12 @@ export class KeeperFiles {
     | undefined = () => undefined
   /** Downloads the folder's results from keepers. @returns the tasks whose keeper is unreachable. */
   catchUp: (folder: string) => Promise<readonly string[]> = async () => []
-  /** The ids of the folder copies that are receiving an upload. */
-  readonly updating = new Set<string>()
 
   constructor(init: FilesContext) {
     this.init = init
   }
 
-  /** On the keeper: fetches a task's folder from its owner and calls `use` with the local path. Cleanup skips the folder until `use` settles. */
+  /** On the keeper: fetches a task's folder from its owner and calls `use` with the local path. */
   async receive<Result>(
     { owner, taskId, workspace, name, wanted }: Upload,
     report: ReportProgress,
@@ -61,19 +59,14 @@ export class KeeperFiles {
     const { client } = this.init
     const copy = qualifyFolderId(owner, workspace)
     const tree = { kind: 'sent', task: taskId } as const
-    this.updating.add(copy)
-    try {
-      const { from } = await requestFileTree(this.init, owner, tree)
-      const { folder } = await client.call(
-        'receiveSnapshot',
-        { task: taskId, copy, name, from, wanted },
-        { report, signal },
-      )
-      releaseFiles(this.init, owner, tree)
-      return await use(folder)
-    } finally {
-      this.updating.delete(copy)
-    }
+    const { from } = await requestFileTree(this.init, owner, tree)
+    const { folder } = await client.call(
+      'receiveSnapshot',
+      { task: taskId, copy, name, from, wanted },
+      { report, signal },
+    )
+    releaseFiles(this.init, owner, tree)
+    return await use(folder)
   }
 
   /**
@@ -113,7 +106,7 @@ export class KeeperFiles {
     return this.init.client.call('readReceipt', request)
   }
 
-  /** The files that a keeper has reported for a task, and that are not in the result log here. Before version 0.5, a power cut could do that. */
+  /** The files that a keeper has reported for a task, and that are not in the result log here. That happens if the keeper has lost its log. */
   async listLost(folder: string, task: TaskView): Promise<Conflict[]> {
     const { state, names = [] } = task.folder?.home ?? {}
     if (task.state !== 'completed' || task.array || task.members || state !== 'home' || names.length === 0)

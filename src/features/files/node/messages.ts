@@ -38,10 +38,10 @@ const locateRequest = z.object({
 })
 export type LocateRequest = z.output<typeof locateRequest>
 
-/** The hello of a transfer, or the reply to it.  */
+/** The hello of a transfer, or the reply to it. */
 const opening = bytesSchema.refine(({ length }) => length <= LIMITS.inlineOpeningBytesMax).optional()
 
-/** Asks for the files outside `--checkpoint` instead.  */
+/** Asks for the files outside `--checkpoint` instead. */
 const others = z.literal(true).optional()
 
 const treeRequest = z.discriminatedUnion('kind', [
@@ -143,7 +143,7 @@ export const RELEASE_FILE_TREE = peerRequest('files.release', {
   input: treeRequest,
   output: EMPTY_OBJECT_SCHEMA,
 })
-/** Asks a worker to count results that it has reported as uncollected.  */
+/** Asks a worker to count results that it has reported as uncollected. */
 export const COLLECT_RESULTS = peerRequest('files.collect', {
   roles: SUBMITTING_ROLES,
   isIdempotent: true,

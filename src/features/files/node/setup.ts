@@ -106,7 +106,6 @@ export function wrapWithSetup(
 ): Command {
   const command = withOwnCondaEnvironments(given, folder, run)
   const imageId = command.env['POPULI_IMAGE_ID']
-  // The prefix invalidates the records of version 0.3, which did not check for changes to the container.
   const hash = createHash('sha256')
     .update(run)
     .update(imageId === undefined ? '' : `container ${imageId}`)

@@ -77,7 +77,7 @@ export class SharedCopies {
     for (const other of this.of(member.array)) other.onSuccessor?.()
   }
 
-  /** Leaves the shared copy once all array members in it have started. A submitter up to version 0.5 takes no results from one that never starts. */
+  /** Leaves the shared copy once all array members in it have started. The last one delivers the results, so it must not be one that never starts. */
   async leave<Result>(record: WorkerTask, collect: () => Promise<Result>): Promise<Result> {
     const member = this.members.get(executionIdOf(record))
     if (member?.hasStarted !== true) return collect().finally(() => this.forget(record))

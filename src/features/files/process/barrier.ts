@@ -2,7 +2,7 @@
  * Makes a batch of writes durable with one wait (ADR 0112).
  *
  * A power cut can leave a file with the right name and size and without its content. So a file that others rely on is *sealed* once its
- * batch is on disk: it gets a fixed modification time, which any later write replaces. Versions before 0.5 sealed nothing.
+ * batch is on disk: it gets a fixed modification time, which any later write replaces.
  */
 
 import { type Stats, statSync, utimesSync } from 'node:fs'

@@ -12,7 +12,6 @@ import { RecentResults } from './copies/recent-results.ts'
 import { TaskFileStorage } from './copies/task-file-storage.ts'
 import { WorkerCopies } from './copies/worker-copies.ts'
 import { Downloads } from './placing/downloads.ts'
-import { KeeperCopies } from './released/keeper-copies.ts'
 import { Checkpoints } from './store/checkpoints.ts'
 import { FolderSnapshotStore } from './store/store.ts'
 import { TaskFolders } from './store/task-folder.ts'
@@ -44,7 +43,6 @@ export function openParts(root: string) {
     copyTrees: new CopyTrees(copies, baselines, held),
     outgoing: new OutgoingCheckpoints(root, copies, baselines),
     storage: new TaskFileStorage(root, copies, held, prefetched),
-    keeperCopies: new KeeperCopies(root, store.placed),
     downloads: new Downloads(store, folders, checkpoints, held),
     server: new TreeServer(),
   }

@@ -1,10 +1,10 @@
-/** The metadata of one download of a command's files, and its released format in the result log and on the wire. */
+/** The metadata of one download of a command's files, and its form in the result log and on the wire. */
 import type { z } from 'zod'
 import { decodeManifest, indexByPath } from '../core/index.ts'
 import type { SentEntry } from './placing/versions.ts'
 import type { resultSchema } from './transfer/wire.ts'
 
-type Released = z.infer<typeof resultSchema>
+type Encoded = z.infer<typeof resultSchema>
 
 /**
  * `isLayer`: later tasks get these files. `isInterim`: the task's later results replace them.
@@ -17,7 +17,7 @@ const KINDS = {
   partial: { isLayer: false, isInterim: false },
 } as const
 
-export interface Result extends Omit<Released, 'isLayer' | 'isInterim' | 'sharedCopy' | 'poolCopy'> {
+export interface Result extends Omit<Encoded, 'isLayer' | 'isInterim' | 'sharedCopy' | 'poolCopy'> {
   readonly kind: keyof typeof KINDS
   /** The copy that delivers more than once: that of an array, with the tree hash that it was filled with, or that of a pool. */
   readonly copy?:
@@ -29,13 +29,13 @@ export interface Result extends Omit<Released, 'isLayer' | 'isInterim' | 'shared
 export const isInputOfLaterTasks = ({ kind }: Pick<Result, 'kind'>): boolean => KINDS[kind].isLayer
 export const isProvisional = ({ kind }: Pick<Result, 'kind'>): boolean => KINDS[kind].isInterim
 
-export function decodeResult({ isLayer, isInterim, sharedCopy, poolCopy, ...rest }: Released): Result {
+export function decodeResult({ isLayer, isInterim, sharedCopy, poolCopy, ...rest }: Encoded): Result {
   const kind = isLayer ? (isInterim ? 'checkpoints' : 'final') : isInterim ? 'interim' : 'partial'
   const shared = sharedCopy && ({ of: 'array', id: sharedCopy.array, basis: sharedCopy.basis } as const)
   return { ...rest, kind, copy: poolCopy === undefined ? shared : { of: 'pool', id: poolCopy } }
 }
 
-export const encodeResult = ({ kind, copy, ...rest }: Result): Released => ({
+export const encodeResult = ({ kind, copy, ...rest }: Result): Encoded => ({
   ...rest,
   ...KINDS[kind],
   ...(copy?.of === 'array' && { sharedCopy: { array: copy.id, basis: copy.basis } }),

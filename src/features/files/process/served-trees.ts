@@ -6,7 +6,6 @@ import { isAmongHardLinks } from './datasets/installed-datasets.ts'
 import { buildDatasetTree } from './datasets/source.ts'
 import type { FilesParts } from './parts.ts'
 import type { ServedTreeAccess } from './protocol.ts'
-import { setDamagedCheckpointsAside } from './released/checkpoints.ts'
 import { nextPendingResultTree } from './store/keeper-store.ts'
 import { buildTreeFromPath } from './transfer/path-tree.ts'
 import type { ServedTree, TreeSource } from './transfer/served-tree.ts'
@@ -39,7 +38,7 @@ export type FileTreeDescriptor =
   | { kind: 'dataset'; path: string; reader: string }
   /** A worker's version of a data set. */
   | { kind: 'version'; path: string; reader: string }
-  /** A file or folder for `populi cp`.  Each `reader` gets a separate access key. */
+  /** A file or folder for `populi cp`. Each `reader` gets a separate access key. */
   | { kind: 'path'; path: string; reader?: string | undefined }
 
 export class ServedTrees {
@@ -74,14 +73,8 @@ export class ServedTrees {
 
   private updateInputs(tree: TaskInputs): { notices: Notice[] } {
     const folder = this.parts.folders.of(tree)
-    const cause =
-      'were damaged by a power cut, so the command gets them only if its last worker still has them'
-    const unused = notice('files.checkpoints_unused', {
-      cause,
-      paths: setDamagedCheckpointsAside(this.parts.checkpoints.folderOf(tree.task)),
-    })
     const newer = notice('files.not_in_snapshot', { paths: folder.tree.about?.newer })
-    return { notices: [...folder.update(tree.round), ...unused, ...newer] }
+    return { notices: [...folder.update(tree.round), ...newer] }
   }
 
   private async offer(tree: FileTreeDescriptor): Promise<ServedTreeAccess> {

@@ -19,7 +19,12 @@ import { submissionOrderSchema, treeMetadataSchema } from './transfer/wire.ts'
 
 const paths = z.array(z.string()).readonly()
 
-/** A path that a command created, and that stays on the worker instead of being downloaded. With `hard_link` and `mode`, only that property stays. An `incomplete` checkpoint does not get its name, and an `unproven` one only for lack of another. Versions before 0.7 call both `recent`. A `foreign` folder is downloaded, but cannot be deleted. With `dataset_*`, the command has added, changed or deleted a file of a data set. The three before those are results that need a word: a whole repository, the large files of new commits, and a file that names the copy. */
+/**
+ * A path that a command created, and that stays on the worker instead of being downloaded. With `hard_link` and `mode`, only that property stays.
+ * An `incomplete` checkpoint does not get its name, and an `unproven` one only for lack of another; `recent` stands for either. A `foreign` folder
+ * is downloaded, but cannot be deleted. With `dataset_*`, the command has added, changed or deleted a file of a data set. The three before those
+ * are results that need a warning: a whole repository, the large files of new commits, and a file that names the copy.
+ */
 const pathLeftOnWorkerSchema = z.strictObject({
   path: z.string(),
   because: z.enum([
@@ -69,22 +74,14 @@ const noticesSchema = z.object({
       open: z.array(z.tuple([z.string(), z.number()])),
       /** The mount points of the paths in `outside`. */
       outsideMounts: z.array(z.string()).optional(),
-      /** Absent up to version 0.4. See `InputPolicy`. */
-      buildsOnOthers: z.boolean().optional(),
     })
     .optional(),
-  /** Written up to version 0.3: the SHA-256 of each file that was modified just before its upload. */
-  hashes: z.array(z.tuple([z.string(), z.string()])).optional(),
-  /** Written by version 0.3: the `stat` values that earlier result files had on their worker, four numbers per entry. */
-  origins: bytesSchema.optional(),
   checkpoints: checkpointsAtEndSchema.optional(),
-  /** In place of `checkpoints`, for a command that began under version 0.6 or earlier: results that were changed after this time may be incomplete. */
-  completeUntilMs: z.number().optional(),
   /** The paths that the command wrote but that are left on the worker, not downloaded. */
   stays: z.array(pathLeftOnWorkerSchema).optional(),
   /** The results have a git bundle. `head`: it moves the branch that was checked out. */
   commits: z.enum(['refs', 'head']).optional(),
-  /** The results that had already lost their content when they were listed. Absent up to version 0.4, which did not sync results. */
+  /** The results that had already lost their content when they were listed. */
   damaged: z.array(z.string()).optional(),
 })
 type Notices = Readonly<z.infer<typeof noticesSchema>>
@@ -134,7 +131,7 @@ export class TreeManifestStore {
   ): StoredFileTree {
     const { entries: _, ...rest } = tree
     mkdirSync(this.folderOf(id), { recursive: true })
-    write(this.fileOf(id), encode({ hashes: [], ...rest, manifest }))
+    write(this.fileOf(id), encode({ ...rest, manifest }))
     this.newest = { id, tree: { ...tree, manifest } }
     return this.newest.tree
   }

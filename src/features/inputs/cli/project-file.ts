@@ -14,7 +14,7 @@ interface OutsideValue {
 }
 
 /**
- * Scripts of version 0.6 have sent data sets, env files and linked folders from outside, so they still do. A person is asked first.
+ * Scripts rely on data sets, env files and linked folders from outside being sent. A person is asked first.
  * @throws CodedError `project.invalid`
  */
 export async function checkProjectFile(

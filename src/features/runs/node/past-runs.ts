@@ -197,7 +197,7 @@ export class PastRuns {
     return values instanceof CodedError ? {} : values
   }
 
-  /** Without a request, as for a task of version 0.4, only the view is known. */
+  /** Without a request, as for a task without a folder, only the view is known. */
   private listFacts(view: TaskDetailView, request: RunRequest | undefined): Facts {
     const options = this.host.taskOptions.flatMap((option) => {
       const value = UNCOMPARED.test(option.field) ? undefined : readOptionField(request ?? view, option)

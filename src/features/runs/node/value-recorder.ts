@@ -149,7 +149,7 @@ export class ValueRecorder {
     return { runs }
   }
 
-  /** Records the members that have left the journal without a row, as under version 0.6, from the output that their array keeps. */
+  /** Records the members that have left the journal without a row, from the output that their array keeps. */
   private async recordFromCopies(
     id: TaskId,
     from: number,

@@ -41,7 +41,7 @@ export class ServerKeys {
     this.init = init
   }
 
-  /** Records the key with which each name has run last. It is not the usual one after `retry --name`, or for a second server of version 0.5. */
+  /** Records the key with which each name has run last. It is not the usual one after `retry --name`. */
   recordNames(): readonly ServerName[] {
     const { path, listTasks, existing } = this.init
     const before = this.names ?? readNames(path)

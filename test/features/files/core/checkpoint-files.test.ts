@@ -281,7 +281,7 @@ test('a stored save stays if the command deletes its successor before that has a
   expect(unsent.write({ e2: 'deleted', e3: 9 }).at('lost')).toBe('-e3 +e1 +e2')
 })
 
-test('a version that a worker of 0.7 has only offered does not count as stored', () => {
+test('a version that was only offered does not count as stored', () => {
   expect(checkpointHistorySchema.parse({ stored: 'offered', isLog: true })).toEqual({ isLog: true })
 })
 

@@ -1,14 +1,24 @@
-/** Stores as a power cut leaves them if nothing was synced, as up to version 0.4. desk submits, nas keeps, and attic works. */
+/** Stores as a power cut leaves them if nothing was synced. desk submits, nas keeps, and attic works. */
 
-import { globSync, lstatSync, readFileSync, rmSync, truncateSync, utimesSync, writeFileSync } from 'node:fs'
+import {
+  globSync,
+  lstatSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  truncateSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest'
-import { LIMITS, rangesOfTask } from '../../../../src/base/index.ts'
+import { LIMITS, rangesOfTask, silentLogger } from '../../../../src/base/index.ts'
 import { exitCodeOfTask } from '../../../../src/cli/exit-code.ts'
 import { formatDownloadSummary } from '../../../../src/cli/render/files.ts'
 import { KeeperFiles } from '../../../../src/features/files/node/keeper-files.ts'
 import { readCopyState } from '../../../../src/features/files/process/copies/state-file.ts'
 import { TransferredTreeRecord } from '../../../../src/features/files/process/transfer/tree-record.ts'
+import { migrateFiles } from '../../../../src/features/migrations/node/files/index.ts'
 import type { TaskView } from '../../../../src/node/control/index.ts'
 import { type Begun, Household } from './household.ts'
 import { write } from './support.ts'
@@ -225,7 +235,16 @@ test('results that a keeper has reported and no longer has are named, and fail `
   expect(await files.listLost(mesh.folder, viewWith([]))).toEqual([])
 })
 
-/** The results have come home, and have then lost their content but not their times. The result log is gone too. */
+/** Migrates the submitter's files. @returns the warnings. */
+async function upgradeDesk() {
+  const warn = vi.fn()
+  symlinkSync('desk', join(mesh.root, 'files'))
+  await migrateFiles({ dataDir: mesh.root, logger: { ...silentLogger, warn }, stores: {} as never })
+  mesh.restart('desk')
+  return warn.mock.calls.map(([, text]) => text)
+}
+
+/** Version 0.4 has downloaded results, which have then lost their content but not their times. The result log is gone too. */
 async function damageResultsAtHome() {
   await mesh.run('attic', (copy) => {
     train(copy)
@@ -236,23 +255,18 @@ async function damageResultsAtHome() {
   zero('project/model.pt')
   truncateSync(join(mesh.folder, 'results.csv'))
   for (const path of find('project/{model.pt,results.csv}')) utimesSync(path, 5000, 5000)
-  mesh.restart('desk')
 }
 
-test('results that are damaged at home are restored from the store', async () => {
+test('the migration restores damaged results from the store', async () => {
   await damageResultsAtHome()
-  expect((await mesh.submit()).warnings).toEqual([
-    expect.stringContaining('were restored from the store: model.pt, results.csv'),
-  ])
+  expect(await upgradeDesk()).toEqual(Array(2).fill(expect.stringContaining('was restored from the store')))
   expect([read('model.pt'), read('results.csv')]).toEqual([MODEL, `${ROWS}2,0.4\n`])
 })
 
-test('without a good copy, they are not uploaded until the user has replaced them', async () => {
+test('without a good copy, it names them', async () => {
   await damageResultsAtHome()
   zero('desk/content/*/*')
-  await expect(mesh.submit()).rejects.toMatchObject({ code: 'files.damaged_here' })
-  train(mesh.folder)
-  expect((await mesh.submit()).warnings).toBeUndefined()
+  expect(await upgradeDesk()).toEqual(Array(2).fill(expect.stringContaining('no better copy')))
 })
 
 test('a keeper starts no step without the results of its --after', async () => {
@@ -352,26 +366,22 @@ test('a checkpoint that one poll sees empty and with its old time does not repla
   expect(read('desk/checkpoints/1/complete/last.pt', mesh.root)).toBe(MODEL)
 })
 
-test('a stored checkpoint that is damaged is named and not served, until its worker has sent it again', async () => {
+test('after the migration, a damaged checkpoint of version 0.4 is named and not served, until its worker has sent it again', async () => {
   const begun = await mesh.begin('attic', await mesh.submit())
   write(begun.folder, { 'ckpt/last.pt': MODEL })
   await fetchCheckpoints(begun)
   zero('desk/checkpoints/1/complete/last.pt')
-  rmSync(join(mesh.root, 'desk/checkpoints/1/checked'))
-  mesh.restart('desk')
-  const offer = () => mesh.served('desk', { kind: 'sent', task: '1' }, async (from) => from)
+  utimesSync(join(mesh.root, 'desk/checkpoints/1/placed'), 1, 1)
+  expect(await upgradeDesk()).toEqual([expect.stringContaining('has damaged a stored checkpoint')])
   await expect(mesh.call('desk', 'serve', { kind: 'checkpoints', task: '1' })).rejects.toMatchObject({
     code: 'files.forgotten',
   })
-  expect(await offer()).toMatchObject({
-    notices: [{ code: 'files.checkpoints_unused', text: expect.stringContaining('last.pt') }],
-  })
   await fetchCheckpoints(begun)
   expect(read('desk/checkpoints/1/complete/last.pt', mesh.root)).toBe(MODEL)
-  expect(await offer()).toMatchObject({ notices: [] })
 })
 
-test('a damaged result log is named', async () => {
+test('a damaged result log does not stop the migration, and is named', async () => {
   write(mesh.root, { 'desk/results.db': Buffer.alloc(8192) })
+  await upgradeDesk()
   await expect(mesh.submit()).rejects.toMatchObject({ code: 'files.log_damaged' })
 })

@@ -266,7 +266,7 @@ const SECOND = { attempts: { first: 2, last: 2 } }
 
 test.each<[string, object, object]>([
   ['the next attempt', { ...FIRST, isInterrupted: true }, SECOND],
-  ['the next attempt, behind a keeper of version 0.6', FIRST, SECOND],
+  ['the next attempt, also if the first is not marked as interrupted', FIRST, SECOND],
   [
     'the next attempt, with --keep-beside',
     { ...FIRST, isInterrupted: true },

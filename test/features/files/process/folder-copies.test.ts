@@ -1,9 +1,8 @@
-import { appendFileSync, readdirSync, statSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { appendFileSync, statSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { LIMITS } from '../../../../src/base/index.ts'
 import { FolderCopies } from '../../../../src/features/files/process/copies/folder-copies.ts'
-import { temporaryFolder, write } from './support.ts'
+import { temporaryFolder } from './support.ts'
 
 const take = (root: string, execution: string) =>
   new FolderCopies(root).take({ folderId: 'desk-thesis', name: 'thesis', execution })
@@ -33,20 +32,4 @@ test('the file of a record does not grow with the restarts of a command', () => 
   for (let count = 0; count <= 2000; count++) copy.apply({ type: 'reenter', execution: 'first' })
   expect(statSync(copy.stateFile('state')).size).toBeLessThan(LIMITS.copyStateFileBytesMax + 200)
   expect(new FolderCopies(root).get('first').state.phase).toBe('in_use')
-})
-
-test('the markers of version 0.5 are read without a write, and go with the first one', () => {
-  const root = temporaryFolder()
-  const markers = join(root, 'desk-thesis/.populi')
-  write(markers, { name: 'thesis', execution: 'first\nsecond', filled: '' })
-  const filledMs = statSync(join(markers, 'filled')).mtimeMs
-  const copy = new FolderCopies(root).get('second')
-  expect(readdirSync(markers)).not.toContain('state')
-  copy.apply({ type: 'end', execution: 'first', atMs: 1 })
-  expect(readdirSync(markers)).toEqual(['state'])
-  expect(new FolderCopies(root).get('second').state).toMatchObject({
-    phase: 'in_use',
-    holders: ['second'],
-    filledMs,
-  })
 })

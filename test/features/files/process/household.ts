@@ -44,8 +44,8 @@ export class Household {
     for (const name of ['desk', 'attic', 'nas'] as const) this.restart(name)
   }
 
-  restart(name: Machine): void {
-    this.works.set(name, new FilesOperationRunner(join(this.root, name)))
+  restart(name: Machine, folder = join(this.root, name)): void {
+    this.works.set(name, new FilesOperationRunner(folder))
   }
 
   call<Name extends OperationName>(

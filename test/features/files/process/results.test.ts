@@ -12,9 +12,8 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
-import { encode, LIMITS } from '../../../../src/base/index.ts'
+import { LIMITS } from '../../../../src/base/index.ts'
 import { readDiskSpace } from '../../../../src/features/files/process/disk.ts'
-import { sha256 } from '../../../../src/features/files/process/transfer/blocks.ts'
 import { walk } from '../../../../src/features/files/process/walk.ts'
 import { Household } from './household.ts'
 import { temporaryFolder, write } from './support.ts'
@@ -131,16 +130,6 @@ test('a result in a repository is not written, whatever the worker offers', asyn
   )
   expect(home).toMatchObject({ names: ['fine'], refused: ['.git', 'sub/.GIT'] })
   expect(existsSync(join(mesh.folder, '.git'))).toBe(false)
-})
-
-test('results that version 0.2 has placed go along', async () => {
-  const mesh = new Household()
-  write(mesh.folder, { '.gitignore': 'runs', 'runs/loss': 'old', 'runs/mine': 'mine' })
-  const results = walk(mesh.folder).filter(({ path }) => path === 'runs/loss')
-  mkdirSync(join(mesh.root, 'desk/results'), { recursive: true })
-  const name = sha256(Buffer.from(mesh.folder)).toString('hex').slice(0, 32)
-  writeFileSync(join(mesh.root, 'desk/results', name), encode({ folder: mesh.folder, results }))
-  await mesh.run('attic', (copy) => expect(readdirSync(join(copy, 'runs'))).toEqual(['loss']))
 })
 
 test('a task that waits is told when it gets only one of two results for a file', async () => {

@@ -94,7 +94,7 @@ it('deletes results that nobody has fetched in time, and not the others', async 
   }
   makeOld('held/1-1-a/manifest', LIMITS.resultsKeptMs + DAY_MS)
   for (const id of ['2-2-b', '3-3-c']) makeOld(`held/${id}/manifest`, LIMITS.cancelledResultsKeptMs + DAY_MS)
-  held.keepUntil('2-2-b', Date.now() - 1)
+  held.markCancelled('2-2-b')
   expect((await kept.cleanUp(NOTHING)).results.sort()).toEqual(['1-1-a', '2-2-b'])
   expect(['1-1-a', '2-2-b', '3-3-c'].map((id) => exists(`held/${id}`))).toEqual([false, false, true])
   expect(exists('deleted')).toBe(false)
@@ -126,7 +126,7 @@ it('deletes nothing that only the wall clock calls old', async () => {
   const paths = ['held/1-1-a/manifest', 'held/2-2-b/manifest', 'sent/1', 'checkpoints/1', 'copies/a']
   for (const path of paths) write(path)
   for (const path of paths) makeOld(path, 3000 * DAY_MS)
-  held.keepUntil('2-2-b', 1)
+  held.markCancelled('2-2-b')
   await kept.cleanUp({ ...NOTHING, clockSpans: [{ fromUnixMs: Date.now() - 60_000, toUnixMs: Date.now() }] })
   expect(paths.filter(exists)).toEqual(paths)
 })

@@ -9,7 +9,6 @@ import { NODE_FLAGS } from '../../../../os/index.ts'
 import { type GpuTarget, planBuild } from '../../core/build-plan.ts'
 import { findDownload } from '../../core/downloads.ts'
 import type { Installed } from '../../core/installed.ts'
-import { hasRecordedFiles, withoutDigests } from '../released/builds.ts'
 import {
   type BuildPlace,
   type Entry,
@@ -62,7 +61,7 @@ export class EnvironmentBuilder {
     gpus: GpuTarget | undefined,
     user: EntryUser,
   ): Promise<Entry> {
-    const { store, owner, node, settings, variables } = this.init
+    const { owner, node, settings, variables } = this.init
     const isSamePlatform = installed.platform === `${process.platform}-${process.arch}`
     const plan = planBuild(installed, isSamePlatform, gpus)
     // Most environments are the same with and without a GPU, and are then built once.
@@ -110,19 +109,10 @@ export class EnvironmentBuilder {
       ]
     }
     const addresses = indexes.map(({ isPrivate: _, ...index }) => index)
-    const describe = (one: Installed): Recipe => ({
-      owner,
-      // Version 0.6 has the same key where it has made the same build.
-      key: [one, addresses, target && plan, settings, ...(isCompiled || forMac.length > 0 ? ['0.7'] : [])],
-      name,
-      proof: 'env/bin/python',
-      build,
-    })
-    const hasDigests = installed.packages.some(({ digest }) => digest !== undefined)
-    const older = hasDigests ? store.find(describe(withoutDigests(installed)), user) : undefined
-    if (older && (await hasRecordedFiles(older.folder, installed).catch(() => false))) return older
-    if (older) user.held.delete(older.folder)
-    return await this.require(describe(installed), user)
+    // The number rises with each change to how such packages are built, so that no earlier build is taken.
+    const revision = isCompiled || forMac.length > 0 ? [2] : []
+    const key = [installed, addresses, target && plan, settings, ...revision]
+    return await this.require({ owner, key, name, proof: 'env/bin/python', build }, user)
   }
 
   /** @returns the folder of the program. */

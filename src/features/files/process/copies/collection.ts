@@ -108,7 +108,7 @@ export class ResultCollection {
     copy.apply({ type: 'end', execution, atMs: copy.touch() })
     // An empty manifest may be from a try at which other members still held the copy.
     const held = earlier === undefined || isEmpty(earlier) ? await this.hold(copy, request) : earlier
-    if (keptMs !== LIMITS.resultsKeptMs) this.held.keepUntil(execution, Date.now() + keptMs)
+    if (keptMs !== LIMITS.resultsKeptMs) this.held.markCancelled(execution)
     if (!isEmpty(held)) await this.held.sync(execution, held)
     // Such a copy could not be filled again.
     if (held.stays?.some(isForeign)) {
@@ -222,7 +222,7 @@ export class ResultCollection {
       entries,
       deleted: deleted.filter((path) => !retained.has(path)),
       about: { ...about, folderTimes, ...(hasTopMode && { topMode }) },
-      ...(checkpoints ? { checkpoints } : { completeUntilMs: copy.state.syncedMs }),
+      ...(checkpoints && { checkpoints }),
       stays: named,
       ...(commits && { commits }),
       damaged,

@@ -14,7 +14,6 @@ import {
 import { listAddedSoFar, locateLeftFile } from '../datasets/installed-datasets.ts'
 import { statIfExists } from '../disk.ts'
 import { RUNNING_SAVE } from '../protocol.ts'
-import { judgeCheckpointsByAge } from '../released/checkpoints.ts'
 import { buildCheckpointTree } from '../store/checkpoints.ts'
 import { ServedTree, type Tolerance } from '../transfer/served-tree.ts'
 import { walk } from '../walk.ts'
@@ -22,7 +21,12 @@ import { findCopyChanges } from './changes.ts'
 import type { CheckpointsSoFar } from './checkpoint-watcher.ts'
 import type { CopyBaselines } from './copy-baselines.ts'
 import type { FolderCopies, FolderCopy } from './folder-copies.ts'
-import { findDamagedResults, type HeldResults, setIncompleteAside } from './held-results.ts'
+import {
+  findDamagedResults,
+  type HeldResults,
+  readCheckpointVerdict,
+  setIncompleteAside,
+} from './held-results.ts'
 import { buildOtherFilesTree } from './other-files-tree.ts'
 import { readServerState, recordDownloadedVersions } from './server-copy.ts'
 
@@ -157,7 +161,7 @@ export class CopyTrees {
     if (held !== undefined && (held.entries.length > 0 || held.about !== undefined)) {
       const entries = filterEntries(held.entries, ({ path }) => isAtOrBelow(path, below))
       const damaged = findDamagedResults({ ...held, entries })
-      const { incomplete, retained } = held.checkpoints ?? judgeCheckpointsByAge(held, below)
+      const { incomplete, retained } = readCheckpointVerdict(held, below)
       // The submitter keeps its own version of a damaged file too.
       const writing = [...incomplete, ...damaged]
       return buildCheckpointTree(held, below, { incomplete: writing, writing, retained }, 'ended')

@@ -4,12 +4,12 @@
  *   <execution>/tree       the files
  *   <execution>/manifest   their list
  *   <execution>/place      the copy that they came from
- *   <execution>/until      marks the results of a cancelled task; only versions up to 0.4 read the time in it
+ *   <execution>/until      marks the results of a cancelled task
  */
 
 import { linkSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
-import { LIMITS } from '../../../../base/index.ts'
+import { isAtOrBelow, LIMITS } from '../../../../base/index.ts'
 import { replaceFileSync } from '../../../../os/index.ts'
 import {
   type FileEntry,
@@ -18,15 +18,18 @@ import {
   indexByPath,
   inWalkOrder,
   isFile,
+  isLogPath,
+  pathsOf,
   withAncestors,
 } from '../../core/index.ts'
 import { WriteBarrier } from '../barrier.ts'
 import { endsInZeros, renameDamaged } from '../damage.ts'
-import { listFolderIfExists, readNonEmptyText, STAT_BLOCK_BYTES, statIfExists } from '../disk.ts'
+import { listFolderIfExists, readNonEmptyText, statIfExists } from '../disk.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
 import type { TreeMetadata } from '../transfer/wire.ts'
-import { type StoredFileTree, TreeManifestStore } from '../tree-manifests.ts'
+import { type CheckpointsAtEnd, type StoredFileTree, TreeManifestStore } from '../tree-manifests.ts'
 import { walk, withPrivacy } from '../walk.ts'
+import { readCheckpointForm } from './checkpoint-forms.ts'
 
 /** In place of a copy, marks results that share their files with the store. They must not go back into a copy, where a command could change them. */
 const LINKED = 'linked'
@@ -48,8 +51,8 @@ export class HeldResults extends TreeManifestStore {
     return listFolderIfExists(this.root).map(decodeURIComponent)
   }
 
-  keepUntil(execution: string, unixMs: number): void {
-    writeFileSync(join(this.folderOf(execution), 'until'), String(unixMs))
+  markCancelled(execution: string): void {
+    writeFileSync(join(this.folderOf(execution), 'until'), '')
   }
 
   keptMsOf(execution: string): number {
@@ -112,6 +115,19 @@ export class HeldResults extends TreeManifestStore {
 const listWithheld = ({ checkpoints }: Pick<StoredFileTree, 'checkpoints'>): string[] =>
   checkpoints ? [...checkpoints.incomplete, ...checkpoints.retained] : []
 
+/** Results whose manifest was rebuilt have no verdict. Then only the format of a checkpoint can show that it is complete. */
+export function readCheckpointVerdict(
+  { folder, entries, checkpoints }: StoredFileTree,
+  below: string,
+): CheckpointsAtEnd {
+  if (checkpoints) return checkpoints
+  const saves = entries.filter((one) => isFile(one) && isAtOrBelow(one.path, below) && !isLogPath(one.path))
+  const incomplete = pathsOf(saves).filter(
+    (path) => (readCheckpointForm(`${folder}/${path}`) ?? 'cut') === 'cut',
+  )
+  return { incomplete, unproven: [], retained: [] }
+}
+
 /** Lists incomplete checkpoints in a folder of their own. */
 export function setIncompleteAside(
   tree: Pick<StoredFileTree, 'folder' | 'entries' | 'about' | 'checkpoints'>,
@@ -143,9 +159,7 @@ export function findDamagedResults({ folder, entries, damaged }: StoredFileTree)
     const location = `${folder}/${entry.path}`
     const now = statIfExists(location)
     if (now === undefined || now.size < entry.size) return true
-    // Zeros that the command has written take blocks on the disk, and lost content takes none.
-    const mayBeUnwritten = damaged === undefined && now.blocks * STAT_BLOCK_BYTES < now.size
-    return (mayBeUnwritten || !haveSameStamps(now, entry)) && endsInZeros(location)
+    return !haveSameStamps(now, entry) && endsInZeros(location)
   }
   return new Set([
     ...(damaged ?? []),

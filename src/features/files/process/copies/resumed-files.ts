@@ -14,12 +14,11 @@ import { listFileTimes, orderChangeTimes, withFolderTimes } from '../change-time
 import { copyAsIs } from '../copy-with-holes.ts'
 import { removeTree, statIfExists, staysInsideFolder } from '../disk.ts'
 import type { TransferSource } from '../protocol.ts'
-import { judgeCheckpointsByAge } from '../released/checkpoints.ts'
 import { copyTree } from '../transfer/copy.ts'
 import type { FilesOperationContext } from '../transfer/transfer.ts'
 import type { ChangedFiles, StoredFileTree } from '../tree-manifests.ts'
 import type { FolderCopy } from './folder-copies.ts'
-import { findDamagedResults } from './held-results.ts'
+import { findDamagedResults, readCheckpointVerdict } from './held-results.ts'
 
 /** Downloads the files of an attempt on another machine into a folder beside the copy. */
 export async function downloadOtherFiles(
@@ -57,7 +56,7 @@ export async function restoreRecentCheckpoints(
   below: string,
 ): Promise<string[]> {
   if (!staysInsideFolder(folder, below)) return []
-  const { incomplete, unproven } = left.checkpoints ?? judgeCheckpointsByAge(left, below)
+  const { incomplete, unproven } = readCheckpointVerdict(left, below)
   const unused = new Set([...incomplete, ...findDamagedResults(left)])
   const files = left.entries.filter(isFile).filter(({ path }) => isAtOrBelow(path, below))
   const arrived = files.filter((entry) => {

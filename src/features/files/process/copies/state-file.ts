@@ -8,11 +8,10 @@ import { LIMITS, tryOrUndefined, validateDecoded } from '../../../../base/index.
 import { makeFolderSync, replaceFileSync } from '../../../../os/index.ts'
 import { type CopyState, copyStateSchema } from '../../core/index.ts'
 import { readNonEmptyText, statIfExists } from '../disk.ts'
-import { readCopyMarkers, removeCopyMarkers } from '../released/copy-markers.ts'
 
 /** @returns `undefined` if the copy has never had a record. @throws if it has one that cannot be read. */
 export function readCopyState(file: string): CopyState | undefined {
-  if (statIfExists(file) === undefined) return readCopyMarkers(dirname(file))
+  if (statIfExists(file) === undefined) return undefined
   const parse = (line = ''): unknown => tryOrUndefined(() => JSON.parse(line))
   const last = readNonEmptyText(file)?.split('\n').findLast(parse)
   return validateDecoded(copyStateSchema, parse(last), `record of a copy (${file})`)
@@ -24,5 +23,4 @@ export function writeCopyState(file: string, state: CopyState): void {
   if (size !== undefined && size < LIMITS.copyStateFileBytesMax) return appendFileSync(file, line)
   makeFolderSync(dirname(file))
   replaceFileSync(file, line)
-  removeCopyMarkers(dirname(file))
 }

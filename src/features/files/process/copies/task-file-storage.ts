@@ -72,10 +72,6 @@ export interface CleanUpRequest extends ListingRequest {
   readonly folderIds: readonly string[]
   /** Tasks that still need the manifest of their uploaded folder. */
   readonly tasks: readonly string[]
-  /** The subset of `tasks` that may still start. */
-  readonly unfinished?: readonly string[] | undefined
-  /** The folders of unfinished tasks. Keeper copies among them are not deleted. */
-  readonly folders?: readonly string[] | undefined
   /** The number of copies to delete even if there is enough free space. */
   readonly copiesMin: number
 }

@@ -15,7 +15,6 @@ import {
 import { hideDatasets, keepResumedFiles } from '../datasets/installed-datasets.ts'
 import { removeTree, statIfExists, staysInsideFolder, toReadError } from '../disk.ts'
 import type { TransferSource } from '../protocol.ts'
-import { removeDatasetLinks } from '../released/dataset-links.ts'
 import { copyTree } from '../transfer/copy.ts'
 import type { Greeting } from '../transfer/greeting.ts'
 import type { FilesOperationContext } from '../transfer/transfer.ts'
@@ -97,7 +96,6 @@ export class WorkerCopies {
     const copy = (this.greetings.has(execution) && this.copies.of(execution)) || this.copies.take(request)
     try {
       await hideDatasets(copy)
-      removeDatasetLinks(copy.folder, readKeptPaths(copy).keep)
       const isUpdate = copy.state.server !== undefined
       if (isUpdate) this.baselines.discardLatestSetup(copy)
       const record = this.baselines.indexOf(copy)

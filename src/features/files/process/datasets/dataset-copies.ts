@@ -216,12 +216,6 @@ export class DatasetCopies {
     return { outcome: isSame ? 'same' : 'new', summary, listedUnixMs }
   }
 
-  /** Computes today's state of a version that 0.6 has stored. */
-  summarize(version: string): DatasetSummary | null {
-    const placed = this.read(join(version, 'placed'))
-    return placed ? summarizeDataset(placed.entries, join(version, 'tree')) : null
-  }
-
   private trusts(record: string): boolean {
     return this.unsealed.has(record) || isSealed(statIfExists(record))
   }

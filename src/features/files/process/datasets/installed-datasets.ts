@@ -470,13 +470,7 @@ export function findDatasetChanges(
       const { nlink, ino } = lstatSync(location)
       return nlink > 1 && shown.some(({ index }) => index.hasInode(ino))
     }
-    // A submitter of version 0.6 knows none of these causes, and names a path with this one.
-    const known = stays.flatMap(({ path, because }) =>
-      because === 'dataset_added' || because === 'dataset_changed'
-        ? { path, because: 'outside' as const }
-        : [],
-    )
-    return { added, stays: [...stays, ...known], isShared }
+    return { added, stays, isShared }
   })
 }
 

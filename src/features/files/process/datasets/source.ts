@@ -44,8 +44,8 @@ export const isStateListed = (entries: readonly Entry[]): boolean =>
   !entries.some((one) => one.kind === 'file' && isDoubted(one))
 
 /**
- * `state` has only the source's values, so that it is the same on every machine. The part before its dash is the state of version 0.6,
- * and the rest shows an edit that keeps size and modification time.
+ * `state` has only the source's values, so that it is the same on every machine. The part before its dash covers names, sizes and modification times,
+ * and the rest shows an edit that keeps those.
  * @param folder has the files. Without it, the state is only the first part unless `isStateListed`.
  */
 export function summarizeDataset(entries: readonly Entry[], folder?: string): DatasetSummary {

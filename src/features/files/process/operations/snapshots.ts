@@ -18,13 +18,7 @@ const GIT_ANSWER_REUSED_MS = 250
 
 type GitAnswer = Awaited<ReturnType<typeof readGitView>>
 
-export function buildSnapshotOperations({
-  store,
-  folders,
-  checkpoints,
-  downloads,
-  keeperCopies,
-}: FilesParts) {
+export function buildSnapshotOperations({ store, folders, checkpoints, downloads }: FilesParts) {
   const snapshots = new Snapshots(store)
   const mentions = new MentionCache()
   let surveyed: { folder: string; git: GitAnswer; untilMs: number } | undefined
@@ -51,10 +45,7 @@ export function buildSnapshotOperations({
         await downloads.placeDeferred(request.folder)
       }
       const sync = store.begin()
-      const summary = await snapshots.assign(
-        request,
-        keeperCopies.gitOf(request.folder) ?? takeGitAnswer(request.folder),
-      )
+      const summary = await snapshots.assign(request, takeGitAnswer(request.folder))
       folders.forget(request.task)
       // The sync always begins now: without its snapshot, a result would replace no file of the user.
       const synced = sync()

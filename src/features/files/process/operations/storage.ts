@@ -8,19 +8,10 @@ import {
   sizeOnDisk,
 } from '../copies/task-file-storage.ts'
 import type { FilesParts } from '../parts.ts'
-import { removeUnusedPacks } from '../released/packs.ts'
 
-export const buildStorageOperations = ({ root, store, storage, collection, keeperCopies }: FilesParts) => ({
+export const buildStorageOperations = ({ store, storage, collection }: FilesParts) => ({
   async listStoredFiles(request: ListingRequest): Promise<StoredFilesListing> {
     const listing = await storage.list(request)
-    for (const { id, name, place, usedUnixMs, hasResults } of keeperCopies.list())
-      listing.copies.push({
-        id,
-        name: `${name} (keeper's copy)`,
-        usedUnixMs,
-        isTaken: hasResults,
-        ...(await sizeOnDisk(place)),
-      })
     const stored = store.content.list()
     return {
       ...listing,
@@ -33,12 +24,10 @@ export const buildStorageOperations = ({ root, store, storage, collection, keepe
   /** Deletes expired files, and evicts copies if space is short. */
   async cleanUp(request: CleanUpRequest): Promise<CleanUpSummary> {
     await collection.collectAllBut(request.executions)
-    removeUnusedPacks(root, request.unfinished ?? request.tasks)
-    const ofKeeper = await keeperCopies.cleanUp(request)
     const cleaned = await storage.cleanUp(request)
     store.expireResults(request.clockSpans ?? [])
     // Stored results are evicted last, because unlike folder copies they cannot be uploaded again.
-    const bytes = store.evict(cleaned.copies + ofKeeper < request.copiesMin ? Number.POSITIVE_INFINITY : 0)
-    return { ...cleaned, copies: cleaned.copies + ofKeeper, bytes: cleaned.bytes + bytes }
+    const bytes = store.evict(cleaned.copies < request.copiesMin ? Number.POSITIVE_INFINITY : 0)
+    return { ...cleaned, bytes: cleaned.bytes + bytes }
   },
 })

@@ -25,7 +25,6 @@ export function buildTransferOperations(parts: FilesParts) {
     endRelay: relays.end.bind(relays),
     inspectDataset,
     checkDataset: ({ version }: { version: string }) => datasets.check(version),
-    summarizeDataset: ({ version }: { version: string }) => datasets.summarize(version),
     syncDataset: datasets.sync.bind(datasets),
   }
 }

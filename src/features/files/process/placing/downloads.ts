@@ -27,7 +27,6 @@ import {
   isFile,
   isIgnored,
   isJournalOfResult,
-  isMachineSpecificName,
   isSameVersion,
   KEEPER_CONFLICT_LABEL,
   listRewritten,
@@ -324,9 +323,7 @@ export class Downloads {
   ): Result {
     const { task, partOf = task, node = '', deletes = false, keepsBeside, sharedBy, attempts } = request
     const folder = this.store.has(partOf) || this.store.has(task) ? this.folders.of(request) : undefined
-    // Version 0.2 wrongly reports everything in a folder like `.git` as deleted.
-    const gone = deleted.filter((path) => about !== undefined || !path.split('/').some(isMachineSpecificName))
-    const seen = folder?.seen([...pathsOf(entries), ...gone], about, delivered)
+    const seen = folder?.seen([...pathsOf(entries), ...deleted], about, delivered)
     return {
       ...(seen ?? { seen: new Uint8Array(encodeManifest([])), hashes: [] }),
       id,
@@ -495,11 +492,9 @@ export class Downloads {
     )
     for (const [at, { path }] of withLocalEntryNames(folder, entries, label).entries()) {
       const [entry, from] = [entries[at], `${folder}/${path}`]
-      if (!isFile(entry)) continue
-      if (statIfExists(from)?.size !== entry.size) {
-        // An interrupted run of a version before 0.7 has moved the synced file, and may not have sealed it.
-        if (isKept) this.store.barrier.seal(content.placeOf(entry))
-      } else if (isKept) content.add(entry, (place) => linkOrCopy(from, place))
+      // An interrupted run has stored and moved the file.
+      if (!isFile(entry) || statIfExists(from)?.size !== entry.size) continue
+      if (isKept) content.add(entry, (place) => linkOrCopy(from, place))
       else await content.copy(entry, from, () => true, !fitting.has(entry))
     }
   }

@@ -39,8 +39,8 @@ export function findPrivatePaths(upload: Upload): string[] {
 }
 
 /**
- * The paths of `--with` that stay private when a task is repeated. Version 0.6 has listed no private paths, and has recorded the ignored
- * paths that a command named as if `--with` had. So all of those count, until `--with` names them again.
+ * The paths of `--with` that stay private when a task is repeated.
+ * Without the list of the earlier task, all of them count, until `--with` names them again.
  */
 export const listInheritedPrivatePaths = (
   earlier: readonly string[] | undefined,

@@ -37,7 +37,6 @@ import {
 import type { ResultOrigin } from '../placing/download-request.ts'
 import { keepsChanges } from '../placing/versions.ts'
 import type { RUNNING_SAVE, TransferSource } from '../protocol.ts'
-import { setDamagedCheckpointsAside } from '../released/checkpoints.ts'
 import { hashedName } from '../transfer/blocks.ts'
 import { copyTree } from '../transfer/copy.ts'
 import { splitUnsupportedLinks, withLocalEntryNames } from '../transfer/disk-features.ts'
@@ -147,7 +146,6 @@ export class Checkpoints {
     const { task, from, isFirst } = origin
     const [folder, to] = [this.folderOf(task), this.folderOf(task, 'complete')]
     makeFolderSync(to)
-    setDamagedCheckpointsAside(folder)
     const beforePut = ({ path }: Entry, isSame: boolean): void => {
       if (isSame) return
       if (!origin.hasOthers) this.othersOf(task).markOutdated()
@@ -222,7 +220,6 @@ export class Checkpoints {
   }
 
   hasComplete(task: string): boolean {
-    setDamagedCheckpointsAside(this.folderOf(task))
     return listFolderIfExists(this.folderOf(task, 'complete')).length > 0
   }
 
@@ -294,7 +291,6 @@ export class Checkpoints {
     others?: Made,
   ): Promise<readonly Entry[]> {
     const { task, below, label } = request
-    setDamagedCheckpointsAside(this.folderOf(task))
     const [stored, earlier] = [this.folderOf(task, 'complete'), this.folderOf(task, EARLIER)]
     const [results, wanted] = [indexByPath(entries), new Set(about?.withheld)]
     const [known, staged] = [indexByPath(listFolder(stored)), join(staging.folder, below)]

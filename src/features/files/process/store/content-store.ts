@@ -18,13 +18,7 @@ import {
 import { copyFile } from 'node:fs/promises'
 import { basename, dirname } from 'node:path'
 import { LIMITS, MiB } from '../../../../base/index.ts'
-import {
-  type FileEntry,
-  type FileStamps,
-  isDoubted,
-  SYNTHETIC_INODE_BASE,
-  stampsFromNumbers,
-} from '../../core/index.ts'
+import { type FileEntry, type FileStamps, isDoubted, SYNTHETIC_INODE_BASE } from '../../core/index.ts'
 import type { WriteBarrier } from '../barrier.ts'
 import { copyWithHoles } from '../copy-with-holes.ts'
 import { endsInZeros } from '../damage.ts'
@@ -62,7 +56,8 @@ export class ContentStore {
     return `${this.prefixOf(path)}${size}_${mtimeMs}_${ctimeMs}_${ino}${isFresh ? '~' : ''}`
   }
 
-  private prefixOf(path: string): string {
+  /** The start of the path of each stored version of a file. */
+  prefixOf(path: string): string {
     const name = hashedName(path).slice(0, PATH_CHARS)
     return `${this.root}/${name.slice(0, 2)}/${name}_`
   }
@@ -81,18 +76,6 @@ export class ContentStore {
     return stats?.size === entry.size && (this.barrier.trusts(place, stats) || !endsInZeros(place))
       ? place
       : undefined
-  }
-
-  /** The stored versions of a path that may not have been synced, with the stamps that they had at their source. */
-  listUntrusted(path: string): (FileStamps & { place: string })[] {
-    const prefix = this.prefixOf(path)
-    return listFolderIfExists(dirname(prefix))
-      .map((name) => `${dirname(prefix)}/${name}`)
-      .filter((place) => place.startsWith(prefix) && !this.barrier.trusts(place))
-      .map((place) => {
-        const numbers = Float64Array.from(place.slice(prefix.length).split('_'), Number.parseFloat)
-        return { ...stampsFromNumbers(numbers, 0), place }
-      })
   }
 
   /** Finds any stored version of the same path, preferring this one and then one of the same size. */

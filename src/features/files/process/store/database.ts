@@ -7,7 +7,7 @@ import { CodedError, MiB, tryOrUndefined } from '../../../../base/index.ts'
 import type { WriteBarrier } from '../barrier.ts'
 import { readDiskSpace, toWriteError } from '../disk.ts'
 
-/** A row of `placed` ends when its path is written again, so `made` keeps a copy. It begins with the rows of earlier versions. */
+/** A row of `placed` ends when its path is written again, so `made` keeps a copy. */
 const selectMade = (row: string): string =>
   `SELECT ${['size', 'mtimeMs', 'ino'].map((name) => `${row}.result ->> '$.local.${name}' AS ${name}`).join(', ')},
   abs(${row}.result ->> '$.task') AS task, ${row}.folder || '/' || ${row}.path AS path`
@@ -47,6 +47,12 @@ export class Database {
 
   get exists(): boolean {
     return existsSync(this.file)
+  }
+
+  close(): void {
+    this.open?.close()
+    this.open = undefined
+    this.statements.clear()
   }
 
   /** @throws CodedError `files.disk_full`, `files.unwritable`, `files.log_damaged` */

@@ -77,7 +77,7 @@ export async function receiveSnapshot(
   staging.remove()
   log.acknowledge(folder, submitted.downloaded)
   const since = log.newest(folder, 'relayed')?.revision ?? 0
-  const snapshot = { ...submitted, since, live: [], open: [], buildsOnOthers: true }
+  const snapshot = { ...submitted, since, live: [], open: [] }
   const entries = placed.entries.filter((entry) => !lacking.has(entry))
   const tree = store.keepSnapshot(task, {
     folder,

@@ -1,9 +1,6 @@
-import { existsSync, rmSync, type Stats } from 'node:fs'
-import { join } from 'node:path'
+import type { Stats } from 'node:fs'
 import { type FileEntry, type FileStamps, haveSameStamps, NO_STAMPS, placeAtHome } from '../../core/index.ts'
 import { statIfExists } from '../disk.ts'
-import { readLegacyResultIndex } from '../released/placed-record.ts'
-import { hashedName } from '../transfer/blocks.ts'
 import type { Database } from './database.ts'
 
 interface ResultMaker {
@@ -33,7 +30,7 @@ export interface PlacedResult extends ResultMaker {
 }
 export type PlacedResultsByPath = ReadonlyMap<string, PlacedResult>
 
-/** The released format. An early file has a negative `task`. Inode 0 stands for a folder or an unknown origin, and -1 for a deletion. */
+/** The stored form. An early file has a negative `task`. Inode 0 stands for a folder or an unknown origin, and -1 for a deletion. */
 interface Row extends Pick<PlacedResult, 'node' | 'attempt' | 'isInterrupted' | 'array' | 'equal'> {
   readonly local: FileStamps
   readonly origin: FileStamps
@@ -73,21 +70,13 @@ function encodeRow(result: PlacedResult): Row {
  */
 export class DownloadedResultIndex {
   private readonly database: Database
-  private readonly older: string
 
-  /** @param older the folder with the records of versions 0.2 and 0.3. */
-  constructor(database: Database, older: string) {
+  constructor(database: Database) {
     this.database = database
-    this.older = older
   }
 
   /** The result files that were written to `folder`. Some may have been changed or deleted since. @param paths limits the lookup. */
   of(folder: string, paths?: readonly string[]): PlacedResultsByPath {
-    const record = join(this.older, hashedName(folder))
-    if (existsSync(record)) {
-      this.write(folder, [...readLegacyResultIndex(record)], 'IGNORE')
-      rmSync(record)
-    }
     const rows = this.database.query<{ path: string; result: string; isNew: number }>(
       `SELECT * FROM placed WHERE folder = ? ${paths ? 'AND path IN (SELECT value FROM json_each(?))' : ''}`,
       ...(paths ? [folder, JSON.stringify(paths)] : [folder]),
@@ -103,7 +92,7 @@ export class DownloadedResultIndex {
       const now = statIfExists(placeAtHome(folder, path))
       return [path, encodeRow({ ...by, local: now?.isDirectory() ? 'folder' : (now ?? 'deleted'), origin })]
     })
-    if (rows.length > 0) this.write(folder, rows, 'REPLACE')
+    if (rows.length > 0) this.write(folder, rows)
   }
 
   /** Records a restored result of `task`. No file has the time of its `local`, so it counts as an edit. */
@@ -115,7 +104,7 @@ export class DownloadedResultIndex {
       origin: undefined,
       equal: stampsOf(now),
     })
-    this.write(folder, [[path, row]], 'REPLACE')
+    this.write(folder, [[path, row]])
   }
 
   /** Changes the stamps of a result without making it a new one. */
@@ -135,8 +124,8 @@ export class DownloadedResultIndex {
     database.query('UPDATE placed SET isNew = 0 WHERE folder = ? AND isNew', folder)
   }
 
-  private write(folder: string, rows: readonly [string, Row][], how: 'IGNORE' | 'REPLACE'): void {
-    const sql = `INSERT OR ${how} INTO placed SELECT ?, value ->> 0, value -> 1, 1 FROM json_each(?)`
+  private write(folder: string, rows: readonly [string, Row][]): void {
+    const sql = 'INSERT OR REPLACE INTO placed SELECT ?, value ->> 0, value -> 1, 1 FROM json_each(?)'
     this.database.query(sql, folder, JSON.stringify(rows))
   }
 }

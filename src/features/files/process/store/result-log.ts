@@ -27,7 +27,6 @@ const bodySchema = resultSchema.extend({
 interface Changes {
   readonly manifest: Uint8Array
   readonly deleted: readonly string[]
-  /** Version 0.4 has stored it abridged. */
   readonly receipt: Receipt
 }
 export type LoggedResult = Result & Changes & { readonly revision: number }

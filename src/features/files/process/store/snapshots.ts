@@ -43,7 +43,6 @@ import {
 import { readNonEmptyText, readTopMode, statIfExists } from '../disk.ts'
 import { readFolderTimes } from '../folder-times.ts'
 import { compareFileContents, mergeFiles, type SentEntry } from '../placing/versions.ts'
-import { repairUnsyncedResults } from '../released/unsynced-results.ts'
 import { isInputOfLaterTasks } from '../result.ts'
 import { EarlierResults } from '../scan/earlier-results.ts'
 import type { LeftOutPath } from '../scan/excluded-paths.ts'
@@ -124,8 +123,7 @@ export class Snapshots {
   private async scan(request: FolderScan, known: GitAnswer | undefined): Promise<ScanSummary> {
     const { store } = this
     const { task, folder, also, alsoIfThere, after = [] } = request
-    // The copy that a keeper has for a node of version 0.3 lies in the store, and no path of this machine belongs to it.
-    const { home, paths = [] } = (!isAtOrBelow(folder, store.root) && request.outside) || {}
+    const { home, paths = [] } = request.outside ?? {}
     const outside = admitOutsidePaths(paths, { home, folder, dataDir: store.root })
     const { view, state } = known ?? (await readGitView(folder))
     return await store.turns.run(folder, async () => {
@@ -135,15 +133,12 @@ export class Snapshots {
         folder,
         request.named?.filter((path) => !keep.some((one) => isAtOrBelow(one, path))),
       )
-      const scan = (results: EarlierResults, sinceUnixMs?: number): ReturnType<typeof scanFolder> =>
-        scanFolder(folder, also, { alsoIfThere, named, keep, results, sinceUnixMs, git: view })
-      const list = (): Entry[] => scan(new EarlierResults(store.placed.of(folder), after)).entries
-      const restored = request.isDryRun ? [] : repairUnsyncedResults(store, folder, list)
       const placed = store.refreshPlaced(folder)
       const previous = store.newest.find(hashedName(folder)) as Snapshot | undefined
       // Between tasks, a new ignored file is often made from a result and meant for the next one, as by `cp last.pt best.pt`.
       const sinceUnixMs = previous && placed.size > 0 ? submittedAtMs(previous.snapshot.order) : undefined
-      const inside = scan(new EarlierResults(placed, after, request.serverData), sinceUnixMs)
+      const results = new EarlierResults(placed, after, request.serverData)
+      const inside = scanFolder(folder, also, { alsoIfThere, named, keep, results, sinceUnixMs, git: view })
       inside.entries = markIgnored(inside.entries, new Set(this.listPlannedPaths(request, named)))
       const found = addOutsideEntries(inside, outside, { keep, placed })
       // A command goes on from the newest version of a file, also if that could not have its name yet.
@@ -217,7 +212,6 @@ export class Snapshots {
           paths: listNew('large', named.tooLarge),
           advice: '`--with PATH` uploads one, and `--dataset PATH` keeps one copy on each worker',
         }),
-        ...notice('files.repaired', { paths: restored }),
         ...this.compareCode(request.retryOf, tree),
         ...notice('files.not_uploaded', {
           cause: ', because git ignores them, although they were made or changed here since the last task',
@@ -243,7 +237,7 @@ export class Snapshots {
     })
   }
 
-  /** At the level `git` there are none, as in version 0.6. A retry has no level, and takes those of its task. */
+  /** At the level `git` there are none. A retry has no level, and takes those of its task. */
   private listPlannedPaths({ folder, retryOf, found }: FolderScan, named: NamedInputs): string[] {
     if (retryOf) return pathsOf(this.store.submissions.find(retryOf)?.readEntries().filter(isIgnored) ?? [])
     // A file behind a link is not the project's.
@@ -571,7 +565,6 @@ export class Snapshots {
       pinned: [],
       pinnedAtMs: [],
       open: [],
-      buildsOnOthers: true,
     }
     const results = followsEdits ? [] : store.log.ofTasks(folder, snapshot.after)
     const named = new LayeredFolder([], { ...snapshot, task })
@@ -701,7 +694,6 @@ function summarize(
 ): ScanSummary {
   const live = new Set(snapshot?.live)
   const decomposed = entries.filter(({ path }) => DECOMPOSED.test(path) && path !== path.normalize('NFC'))
-  // The snapshots of version 0.6 list no private paths.
   const envFiles = pathsOf(entries.filter((one) => isFile(one) && PROJECT_TOOLS.envFiles.test(one.path)))
   const privatePaths = [...envFiles.map(toUserPath), ...(about?.privatePaths ?? [])].slice(
     0,

@@ -25,7 +25,6 @@ import {
 import { WriteBarrier } from '../barrier.ts'
 import { endsInZeros } from '../damage.ts'
 import { escapeIdAsFolderName, listFolderIfExists, readDiskSpace, statIfExists } from '../disk.ts'
-import { unpackSnapshot } from '../released/packs.ts'
 import { hashedName } from '../transfer/blocks.ts'
 import { type StoredFileTree, TreeManifestStore } from '../tree-manifests.ts'
 import { fileEntry, sizeOf } from '../walk.ts'
@@ -48,6 +47,7 @@ export class FolderSnapshotStore {
   readonly root: string
   /** Has every write to the store. An operation syncs it through `begin` before it answers. */
   readonly barrier = new WriteBarrier()
+  readonly database: Database
   readonly content: ContentStore
   readonly log: ResultLog
   readonly placed: DownloadedResultIndex
@@ -70,9 +70,10 @@ export class FolderSnapshotStore {
   constructor(root: string) {
     const database = new Database(join(root, 'results.db'), this.barrier)
     this.root = root
+    this.database = database
     this.content = new ContentStore(join(root, 'content'), this.barrier)
     this.log = new ResultLog(database)
-    this.placed = new DownloadedResultIndex(database, join(root, 'results'))
+    this.placed = new DownloadedResultIndex(database)
     this.deferred = new DeferredResults(database, this.content)
     this.submissions = new SubmissionLog(database)
     this.made = new MadeFiles(database)
@@ -134,10 +135,9 @@ export class FolderSnapshotStore {
     return this.barrier.trusts(this.newest.fileOf(hashedName(folder)))
   }
 
-  /** Loads a task's snapshot, migrating a legacy one if necessary. @throws CodedError `files.forgotten` */
+  /** @throws CodedError `files.forgotten` */
   snapshotOf(task: string): Snapshot {
-    const tree = this.sent.get(task)
-    return (tree.snapshot ? tree : this.sent.replace(task, unpackSnapshot(this, task, tree))) as Snapshot
+    return this.sent.get(task) as Snapshot
   }
 
   /** Loads a snapshot and postpones its expiry: one that no task uses is deleted by its folder's mtime. @throws CodedError `files.forgotten` */

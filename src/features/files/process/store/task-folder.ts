@@ -157,7 +157,7 @@ class TaskFolder {
 
   /**
    * The versions of `paths` that a command saw.
-   * @param about the metadata of its results; absent from a worker of version 0.2.
+   * @param about the metadata of its results.
    * @param own the versions that the command itself has written and delivered since.
    */
   seen(
@@ -166,7 +166,7 @@ class TaskFolder {
     own?: ReadonlyMap<string, Entry | undefined>,
   ): Pick<Result, 'seen' | 'hashes'> {
     const revision = about?.basis === undefined ? 0 : this.revisionOf(about.basis)
-    const [unseen, known] = [new Set(about?.unseen), new Map(this.tree.hashes)]
+    const unseen = new Set(about?.unseen)
     const first = (revision === undefined ? [] : this.layers.entries(revision, paths)).filter(
       (entry) => !unseen.has(entry.path) && (!isOptional(entry) || about?.basis !== undefined),
     )
@@ -178,8 +178,7 @@ class TaskFolder {
     const hashes = entries.filter(isFile).flatMap((entry): [string, string][] => {
       const isWorthIt = entry.size <= LIMITS.mergedTextBytesMax || hasSyntheticStamps(entry)
       const place = isWorthIt ? this.store.content.find(entry) : undefined
-      const hash = place === undefined ? known.get(entry.path) : sha256Of(place)
-      return hash === undefined ? [] : [[entry.path, hash]]
+      return place === undefined ? [] : [[entry.path, sha256Of(place)]]
     })
     return { seen: new Uint8Array(encodeManifest(entries)), hashes }
   }
@@ -202,7 +201,6 @@ class TaskFolder {
     store.sent.replace(this.task, {
       ...tree,
       entries,
-      hashes: [],
       about: { ...tree.about, newer: newer.slice(0, LIMITS.namedPathsMax) },
     })
     return true
@@ -235,7 +233,7 @@ class TaskFolder {
   private rulesIn(folder: string): FolderUploadRules {
     const known = this.rules.get(folder)
     if (known !== undefined) return known
-    // A snapshot of an older version can have an ignore file that is no text. It may name any result.
+    // An ignore file that cannot be read as text may name any result.
     const textOf = (entry: FileEntry): string =>
       tryOrUndefined(() => readIgnoreText(this.store.content.placeOf(entry)) ?? '') ?? '*'
     const read = (name: string, entry = this.layers.at(join(folder, name), 0)): IgnoreFile[] =>

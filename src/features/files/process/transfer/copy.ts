@@ -134,7 +134,7 @@ export async function copyTree(
 
 /**
  * Throws if the target is a non-empty folder that is not an earlier copy of the source, since `scp -r` would copy into it instead.
- * Version 0.2 left no record, so its copies are recognised by their mtimes.
+ * Without a record, a copy is recognised by its mtimes.
  */
 function requireEarlierCopy({ to, records, source }: CopyOrder, entries: readonly Entry[]): void {
   if (statIfExists(to)?.isDirectory() !== true || readdirSync(to).length === 0) return

@@ -111,31 +111,31 @@ export const submissionOrderSchema = z.object({
   /** Results whose mtime the submitter set back for tools like `make`, as `[path, mtime]` (`../placing/result-backdater.ts`). */
   backdated: z.array(z.tuple([path, number])).optional(),
   pinned: paths,
-  /** For each of `pinned`, when its command ended. Absent before version 0.7. */
+  /** For each of `pinned`, when its command ended. */
   pinnedAtMs: z.array(z.number()).optional(),
   /** The task repeats an earlier one, and gets no results but those of its `--after`. */
   isRepeat: z.boolean().optional(),
   /** The paths of `--with` and `--checkpoint`. */
   also: paths,
-  /** The absolute paths outside of the folder that travel with the task. Absent before version 0.7. */
+  /** The absolute paths outside of the folder that travel with the task. */
   outside: paths.optional(),
-  /** The ignored paths that commands of this folder have named, each with the last such task. Absent before version 0.7. */
+  /** The ignored paths that commands of this folder have named, each with the last such task. */
   namedInputs: z.array(z.tuple([path, id])).optional(),
   /** The id of the last result that had been downloaded from a keeper when the snapshot was taken. */
   downloaded: id.optional(),
 })
 
-/** The released format of a `Result`: the task that produced it, and the file versions that the command started with. */
+/** The encoded form of a `Result`: the task that produced it, and the file versions that the command started with. */
 export const resultSchema = z.object({
   id,
   task: id,
   submission: id,
-  /** The array, group or pool whose snapshot the task has. Absent before version 0.7. */
+  /** The array, group or pool whose snapshot the task has. */
   partOf: id.optional(),
   order: number,
   node: id,
   deletes: z.boolean(),
-  /** What the result displaces leaves the tree. Absent with `--keep-beside`, and before version 0.6. */
+  /** What the result displaces leaves the tree. Absent with `--keep-beside`. */
   displaces: z.boolean().optional(),
   isLayer: z.boolean(),
   isInterim: z.boolean(),
@@ -144,7 +144,7 @@ export const resultSchema = z.object({
   sharedCopy: z.object({ array: id, basis: z.string().optional() }).optional(),
   /** Attempt `last` made the result, and had the files of the attempts since `first`. */
   attempts: z.object({ first: number, last: number }).optional(),
-  /** The attempt has ended with its machine or its lease. Absent before version 0.7. */
+  /** The attempt has ended with its machine or its lease. */
   isInterrupted: z.boolean().optional(),
   poolCopy: z.string().optional(),
   /** `seen` is a manifest of the file versions that the command started with. `hashes` adds SHA-256 where `stat` values are not enough. */
@@ -156,7 +156,7 @@ export const resultSchema = z.object({
   isByRoot: z.boolean().optional(),
 })
 
-/** Whether the command of these results saw the modes of the submitter's files. Workers before 0.4 set none, and send no `folderTimes`. */
+/** Whether the command of these results saw the modes of the submitter's files. Results that come without `folderTimes` say nothing about modes. */
 export const hasModes = (result: { readonly folderTimes?: unknown }): boolean =>
   result.folderTimes !== undefined
 
@@ -182,11 +182,11 @@ export const treeMetadataSchema = z.object({
   keep: z.array(path).max(LIMITS.keptPathsMax).optional(),
   git: gitStateSchema.optional(),
   newer: paths.optional(),
-  /** For an uploaded folder: a few of the paths that only a trusted worker may get. Absent before version 0.7. */
+  /** For an uploaded folder: a few of the paths that only a trusted worker may get. */
   privatePaths: z.array(path).max(LIMITS.namedPathsMax).optional(),
-  /** For the folder of a server: what git knows of its files. Absent before version 0.6. */
+  /** For the folder of a server: what git knows of its files. */
   blobs: z.array(gitBlobSchema).max(LIMITS.folderEntriesMax).optional(),
-  /** For an uploaded folder and for results: the modification times of folders. Absent before version 0.4. */
+  /** For an uploaded folder and for results: the modification times of folders. */
   folderTimes,
   /** For an uploaded folder and for results: the mode of the folder itself. */
   topMode: mode.optional(),
