@@ -38,14 +38,6 @@ export const INITIAL_STORED_LOG_BASE: StoredLogBase = {
 
 const count = z.int().nonnegative()
 
-/** An entry in format 1. `previous` is the checksum of the preceding entry; 0 for the first. */
-const firstEntrySchema = z.strictObject({
-  previous: count,
-  term: count.transform(term),
-  kind: z.enum(['empty', 'command', 'configuration']),
-  data: bytesSchema,
-})
-
 const hardStateSchema = z.strictObject({
   term: count.transform(term),
   // The cast is safe: the peer id was validated before it was stored.
@@ -61,6 +53,7 @@ const baseSchema = z.strictObject({
   check: count,
 })
 
+const ENTRY_RUN_VERSION = 3
 const KINDS = ['empty', 'command', 'configuration'] as const satisfies readonly EntryKind[]
 /** The size of the previous run's checksum, with which each run of entries starts. */
 const CHECK_BYTES = 4
@@ -85,7 +78,7 @@ export function encodeEntryRun(entries: readonly Entry[], previous: number): Enc
     bytes.set(data, at + ENTRY_BYTES)
     at += ENTRY_BYTES + data.length
   }
-  return draft.seal(3)
+  return draft.seal(ENTRY_RUN_VERSION)
 }
 
 type RunEntry = Omit<Entry, 'index'>
@@ -101,23 +94,15 @@ export function decodeEntryRun(
   what: string,
   { version, payload }: CheckedRecord,
 ): LinkedEntries {
-  if (version === 1) {
-    const { previous, ...entry } = decodePayload(path, what, firstEntrySchema, payload)
-    return { previous, entries: [entry] }
-  }
+  if (version !== ENTRY_RUN_VERSION) throw corruptStoreError(path, what)
   const view = new DataView(payload.buffer, payload.byteOffset, payload.length)
-  const entryAt = (at: number, dataAt: number, end: number): RunEntry => {
-    const kind = dataAt <= end && end <= payload.length ? KINDS[view.getUint8(at + 8)] : undefined
-    if (kind === undefined) throw corruptStoreError(path, what)
-    return { term: term(readUint64(view, at)), kind, data: payload.subarray(dataAt, end) }
-  }
   const entries: RunEntry[] = []
-  // Version 2 holds a single entry, so its data needs no length.
-  if (version === 2) entries.push(entryAt(CHECK_BYTES, CHECK_BYTES + FIELDS_BYTES, payload.length))
-  for (let at = CHECK_BYTES; version === 3 && at < payload.length;) {
+  for (let at = CHECK_BYTES; at < payload.length;) {
     const dataAt = at + ENTRY_BYTES
     const end = dataAt <= payload.length ? dataAt + view.getUint32(at + FIELDS_BYTES) : 0
-    entries.push(entryAt(at, dataAt, end))
+    const kind = dataAt <= end && end <= payload.length ? KINDS[view.getUint8(at + 8)] : undefined
+    if (kind === undefined) throw corruptStoreError(path, what)
+    entries.push({ term: term(readUint64(view, at)), kind, data: payload.subarray(dataAt, end) })
     at = end
   }
   if (entries.length === 0) throw corruptStoreError(path, what)

@@ -10,11 +10,8 @@ import { crc32 } from 'node:zlib'
 import type { z } from 'zod'
 import { CodedError, decode } from '../base/index.ts'
 
-/**
- * The format of the payload. 1: CBOR. 2 and 3 hold entries of the Raft log in fixed fields (`log-records.ts`): 2 a
- * single entry, 3 the entries that were written together. Any change of a format takes a new number.
- */
-type RecordVersion = 1 | 2 | 3
+/** The format of the payload. 1: CBOR. 3: entries of the Raft log in fixed fields (`log-records.ts`). Any change takes a new number. */
+type RecordVersion = 1 | 3
 const RECORD_VERSION_MAX = 3
 const HEADER_BYTES = 5
 
@@ -77,7 +74,7 @@ export function decodeCheckedRecord(
   // Return a plain `Uint8Array`, not LevelDB's Buffer, so that `slice` on the payload makes a copy as callers expect.
   const payload = new Uint8Array(value.buffer, value.byteOffset + HEADER_BYTES, value.length - HEADER_BYTES)
   if (check !== crc32(payload, crc32(Uint8Array.of(version), crc32(key)))) throw corruptStoreError(path, what)
-  if (version !== 1 && version !== 2 && version !== 3)
+  if (version !== 1 && version !== 3)
     throw new CodedError('store.version', { path, got: version, max: RECORD_VERSION_MAX })
   return { check, version, payload }
 }

@@ -9,9 +9,6 @@ import { MemoryDisk, openMemoryStores } from '../../simulations/world/memory-dis
 import { logIndex, Random, term } from '../../src/base/index.ts'
 import type { Entry, LogBase } from '../../src/raft/index.ts'
 import type { NodeStores } from '../../src/store/index.ts'
-import { entryKey, writeUint64 } from '../../src/store/keyspace.ts'
-import { decodeIntegrityLedger, encodeIntegrityLedger } from '../../src/store/ledger.ts'
-import { RecordDraft } from '../../src/store/record.ts'
 import { bytes, entry, hardState, NO_BASE } from './samples.ts'
 
 const LIVES = 250
@@ -117,53 +114,4 @@ class Incarnation {
 
 test(`${LIVES} random lives of a log, with crashes`, async () => {
   for (let seed = 1; seed <= LIVES; seed += 1) await new Incarnation(seed).run()
-})
-
-/** The log as versions without runs wrote it: one record for each entry. */
-async function logOfEntries(count: number): Promise<MemoryDisk> {
-  const disk = new MemoryDisk()
-  const stores = await openMemoryStores(disk)
-  for (let index = 1; index <= count; index += 1)
-    await stores.log.append({ hardState: hardState(1, 0), entries: [entry(index, 1)] })
-  await stores.close()
-  let previous = 0
-  for (let index = 1; index <= count; index += 1) {
-    const { data } = entry(index, 1)
-    const draft = new RecordDraft(9, 13 + data.length)
-    draft.bytes.set(entryKey(index))
-    draft.bytes.writeUInt32BE(previous, draft.payloadAt)
-    writeUint64(draft.bytes, draft.payloadAt + 4, 1)
-    draft.bytes[draft.payloadAt + 12] = 1
-    draft.bytes.set(data, draft.payloadAt + 13)
-    const { key, value, check } = draft.seal(2)
-    disk.records.set(Buffer.from(key).toString('latin1'), new Uint8Array(value))
-    previous = check
-  }
-  const ledger = decodeIntegrityLedger('memory', Uint8Array.of(2), disk.records.get('\x02') ?? Buffer.of())
-  const entries = { count, digest: previous }
-  const { value } = encodeIntegrityLedger({ ...ledger, sections: { ...ledger.sections, entries } })
-  disk.records.set('\x02', new Uint8Array(value))
-  return disk
-}
-
-test('a log with one record for each entry can be read, replaced and compacted like one with runs', async () => {
-  const disk = await logOfEntries(6)
-  let stores = await openMemoryStores(disk, { create: false })
-  const first = [1, 2, 3, 4, 5, 6].map((index) => entry(index, 1))
-  expect((await stores.log.load()).entries).toEqual(first)
-  await stores.log.append({ hardState: hardState(2, 3), entries: [entry(5, 2), entry(6, 2), entry(7, 2)] })
-  await stores.state.commit(logIndex(6), [])
-  await stores.log.compact({ ...NO_BASE, index: logIndex(2), term: term(1) })
-  await stores.close()
-  stores = await openMemoryStores(disk, { create: false })
-  expect((await stores.log.load()).entries).toEqual([
-    entry(3, 1),
-    entry(4, 1),
-    entry(5, 2),
-    entry(6, 2),
-    entry(7, 2),
-  ])
-  await stores.log.compact({ ...NO_BASE, index: logIndex(6), term: term(2) })
-  await stores.close()
-  expect((await (await openMemoryStores(disk, { create: false })).log.load()).entries).toEqual([entry(7, 2)])
 })
