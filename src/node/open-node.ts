@@ -148,7 +148,7 @@ export async function openNode(
 }
 
 /** Opens the stores, and migrates the data directory first if it is not of today's format. */
-async function openCurrentStores(
+export async function openCurrentStores(
   node: Omit<MigrationContext, 'stores'> & { readonly features: readonly Migrator[] },
 ): Promise<{ stores: NodeStores; isMigrated: boolean }> {
   const { dataDir, logger } = node

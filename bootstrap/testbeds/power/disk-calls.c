@@ -1,6 +1,7 @@
 /* Preloaded into the processes of one machine. disk-calls.ts describes what it does, and sets its variables. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdint.h>
@@ -15,11 +16,12 @@ static struct {
   int32_t calls_left;
   char held_call[508];
 } *shared;
-static const char *root, *without_sync;
+static const char *root, *without_sync, *fails;
 
 __attribute__((constructor)) static void attach(void) {
   root = getenv("DISK_CALLS_ROOT");
   without_sync = getenv("DISK_CALLS_WITHOUT_SYNC");
+  fails = getenv("DISK_CALLS_FAILS");
   int file = open(getenv("DISK_CALLS_STATE"), O_RDWR);
   shared = mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
   if (shared == MAP_FAILED) abort();
@@ -41,15 +43,18 @@ static const char *read_path(int file, char path[PATH_MAX]) {
 
 static int is_armed(void) { return shared && __atomic_load_n(&shared->calls_left, __ATOMIC_SEQ_CST) > 0; }
 
-static void count_path(const char *call, const char *path) {
-  if (!is_armed() || !below_root(path) || __atomic_sub_fetch(&shared->calls_left, 1, __ATOMIC_SEQ_CST) != 0) return;
+/* Returns whether the call must fail. */
+static int count_path(const char *call, const char *path) {
+  if (!is_armed() || !below_root(path) || __atomic_sub_fetch(&shared->calls_left, 1, __ATOMIC_SEQ_CST) != 0) return 0;
   snprintf(shared->held_call, sizeof shared->held_call, "%s %s", call, below_root(path));
-  for (;;) pause();
+  while (!fails) pause();
+  errno = EIO;
+  return 1;
 }
 
-static void count_file(const char *call, int file) {
+static int count_file(const char *call, int file) {
   char path[PATH_MAX];
-  if (is_armed()) count_path(call, read_path(file, path));
+  return is_armed() && count_path(call, read_path(file, path));
 }
 
 static int skips_sync(int file) {
@@ -58,14 +63,15 @@ static int skips_sync(int file) {
   return below && strstr(below, without_sync);
 }
 
-#define WRAP(type, name, parameters, arguments, before) \
-  type name parameters {                                \
-    static type(*real) parameters;                      \
-    if (!real) real = dlsym(RTLD_NEXT, #name);          \
-    before;                                             \
-    return real arguments;                              \
+#define WRAP_UNLESS(type, name, parameters, arguments, counted, skipped) \
+  type name parameters {                                                 \
+    static type(*real) parameters;                                       \
+    if (!real) real = dlsym(RTLD_NEXT, #name);                           \
+    if (counted) return -1;                                              \
+    return skipped ? 0 : real arguments;                                 \
   }
-#define WRAP_SYNC(name) WRAP(int, name, (int file), (file), count_file(#name, file); if (skips_sync(file)) return 0)
+#define WRAP(type, name, parameters, arguments, counted) WRAP_UNLESS(type, name, parameters, arguments, counted, 0)
+#define WRAP_SYNC(name) WRAP_UNLESS(int, name, (int file), (file), count_file(#name, file), skips_sync(file))
 
 WRAP_SYNC(fsync)
 WRAP_SYNC(fdatasync)

@@ -18,6 +18,8 @@ export interface Preload {
   readonly root: string
   /** A sync does nothing if its path below `root` contains this text. */
   readonly withoutSync: string | undefined
+  /** The chosen call is not blocked, but fails with EIO. */
+  readonly fails?: boolean
 }
 
 export async function compilePreload(library: string): Promise<void> {
@@ -28,7 +30,7 @@ export class DiskCalls {
   readonly env: Readonly<Record<string, string>>
   private readonly stateFile: string
 
-  constructor(stateFile: string, { library, root, withoutSync }: Preload) {
+  constructor(stateFile: string, { library, root, withoutSync, fails }: Preload) {
     this.stateFile = stateFile
     writeFileSync(stateFile, Buffer.alloc(STATE_BYTES))
     this.env = {
@@ -36,6 +38,7 @@ export class DiskCalls {
       DISK_CALLS_STATE: stateFile,
       DISK_CALLS_ROOT: `${root}/`,
       ...(withoutSync !== undefined && { DISK_CALLS_WITHOUT_SYNC: withoutSync }),
+      ...(fails && { DISK_CALLS_FAILS: '1' }),
     }
   }
 
