@@ -87,8 +87,9 @@ export const isConnectionError = ({ code }: { readonly code: string }): boolean 
 /** Whether the detail of a waiting task is the text of `net.no_path`. Its reason also covers a connection that is only being reopened. */
 export const namesMissingPath = (detail = ''): boolean => detail.includes(' has no network path to ')
 
-/** Whether the detail of a waiting task is the text of `net.other_protocol`. */
-export const namesOtherProtocol = (detail = ''): boolean => detail.includes(', which cannot talk to populi ')
+/** Whether the detail of a waiting task says why a machine is cut off: it is the text of `net.no_path` or of `net.other_protocol`. */
+export const namesCutOffNode = (detail = ''): boolean =>
+  namesMissingPath(detail) || detail.includes(', which cannot talk to populi ')
 
 /** Whether a peer gave no answer, because the connection failed or the request timed out. It may still have executed the request. */
 export const isNetworkError = (error: { readonly code: string }): boolean =>

@@ -50,8 +50,8 @@ export {
   isNetworkError,
   limitExceeded,
   listRegisteredErrors,
+  namesCutOffNode,
   namesMissingPath,
-  namesOtherProtocol,
   type SerializedError,
   toCodedError,
 } from './errors.ts'

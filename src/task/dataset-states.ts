@@ -8,7 +8,7 @@ export function addTakenDataset(fixed: FixedDataset[], taken: FixedDataset, work
   const known = fixed.find(({ name }) => name === taken.name)
   if (known === undefined) return [...fixed, { ...taken, holders: [worker] }]
   const { holders = [] } = known
-  // Today's state says more than that of version 0.6, and replaces it.
+  // A whole state replaces one that is only its part before the dash.
   const state = taken.state.length > known.state.length ? taken.state : known.state
   if (!isSameDatasetState(known.state, taken.state) || (holders.includes(worker) && state === known.state))
     return fixed

@@ -21,7 +21,7 @@ import {
   isReservationShortage,
   isStepWait,
   type LeaseId,
-  namesMissingPath,
+  namesCutOffNode,
   type PeerId,
   type Reason,
   type TaskId,
@@ -268,7 +268,7 @@ export class SubmittedTask {
   /** A missing path and the remarks on preemption show only after the wait has begun. */
   private isNewWait(reason: Reason, detail: string | undefined): boolean {
     const { reason: before, history } = this.record
-    const classify = (text = ''): string => `${namesMissingPath(text)} ${text.includes('--preempt`')}`
+    const classify = (text = ''): string => `${namesCutOffNode(text)} ${text.includes('--preempt`')}`
     return reason !== before || classify(detail) !== classify(history.at(-1)?.detail)
   }
 

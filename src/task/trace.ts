@@ -34,7 +34,7 @@ export function parseTraceparent(traceparent: string | undefined): TraceContext 
 }
 
 /**
- * The id of one span of a task: two 32-bit hashes in the manner of FNV-1a. Nodes of different versions must compute the same id.
+ * The id of one span of a task: two 32-bit hashes in the manner of FNV-1a. Submitter and worker compute the same id.
  */
 export function deriveSpanId(taskId: string | number, stage: string): string {
   const text = `${stage} ${taskId}`

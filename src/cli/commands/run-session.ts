@@ -9,7 +9,7 @@ import {
   isOutputGapNotice,
   isTakenByTasks,
   LIMITS,
-  namesMissingPath,
+  namesCutOffNode,
   notice,
   type TaskId,
   toCodedError,
@@ -294,7 +294,7 @@ export class RunSession {
     this.node = event.node
     this.isRunning = event.state === 'running'
     // A notice is printed also with `--quiet`, as for `exec`.
-    if (namesMissingPath(event.detail))
+    if (namesCutOffNode(event.detail))
       return this.cli.notices.print(notice('task.advice', { advice: event.detail }))
     const { reason } = event
     const why =

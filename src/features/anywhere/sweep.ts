@@ -201,7 +201,7 @@ function buildParts(tasks: readonly TaskView[], members: readonly Member[]): Swe
   return [...parts.values()]
 }
 
-/** The local list knows what a task at an older keeper repeats, and the keeper's what other machines have retried. */
+/** The local list has the retries from this machine also while their keeper is away, and the keeper's what other machines have retried. */
 export async function listRetries(
   control: Pick<Control, 'searchTasks'>,
   sinceUnixMs: number,

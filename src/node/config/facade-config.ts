@@ -8,7 +8,7 @@ export interface FacadeConfig {
   readonly legacy: boolean
   /** Whether legacy clients may join and send heartbeats. */
   readonly join: boolean
-  /** Whether other local accounts may use legacy routes without a token. `undefined`: depends on the version that created the data directory. */
+  /** Whether other local accounts may use legacy routes without a token. */
   readonly otherAccounts: boolean
   readonly scopeId: string | undefined
   readonly bodyBytesMax: number

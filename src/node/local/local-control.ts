@@ -7,7 +7,7 @@ import {
   isErrorWithCode,
   LIMITS,
   type NodeId,
-  namesMissingPath,
+  namesCutOffNode,
   type PeerId,
   serverKeyOf,
   type TaskId,
@@ -468,7 +468,7 @@ export class CoreControlHandlers implements CoreHandlers {
   private describeMissingPath({ state, attempt, history, endedUnixMs }: TaskRecord): string | undefined {
     const { detail } = history.at(-1) ?? {}
     const { node } = this.init
-    if (namesMissingPath(detail)) return detail
+    if (namesCutOffNode(detail)) return detail
     return state !== 'queued' && endedUnixMs === undefined && attempt
       ? (node.otherProtocols.describe(attempt.peer) ?? node.describeMissingPath(attempt.peer))
       : undefined

@@ -27,7 +27,7 @@ interface OrdersInForce {
 }
 
 /**
- * The leader calls this before it proposes a command, so that neither an old worker nor a submitter that has missed an order can bypass
+ * The leader calls this before it proposes a command, so that no node that has missed an order can bypass
  * it. The check needs no quorum or log entry, because orders are not part of the replicated state.
  * @throws CodedError `lease.holder_quarantined`, `lease.holder_retired`, `lease.holder_in_maintenance`
  */

@@ -68,7 +68,7 @@ export function rolesAllowedToIssueOrder({
   return ROLE_TABLE.order[issuer === subject ? (`own ${field}` as const) : field]
 }
 
-/** Decodes an admin order. Returns `undefined` if it is corrupt or of a kind that this version does not know. */
+/** Decodes an admin order. Returns `undefined` if it is corrupt. */
 export function tryReadOrder(signed: SignedOrder): DecodedAdminOrder | undefined {
   try {
     return decodeAdminOrder(signed)

@@ -75,7 +75,7 @@ interface WorkerInit
   readonly reservations: ResourceReservations
   readonly restarting?: Pick<RestartingTasks, 'admit'>
   readonly limitBlockers?: readonly Reason[]
-  /** Converts the state of a command that an earlier version has started. */
+  /** Converts a guardian's state of a command to today's format. */
   readonly upgradeState?: UpgradeReattachState
   readonly isAdmin?: (peer: PeerId) => boolean
   /** Returns the reason if this submitter's commands need a sandbox that this machine cannot provide. */

@@ -51,6 +51,7 @@ interface HandOversInit extends HandOverSideInit {
   readonly reconsider?: (entry: HandOverRecord) => Promise<HandOverRecord['keeper'] | CodedError | undefined>
   /** Whether the machine has left the mesh permanently. */
   readonly isGone: (peer: PeerId) => boolean
+  readonly describeOtherProtocol?: (peer: PeerId) => string | undefined
   /** Looks up a task in this machine's own journal. */
   readonly own: (id: TaskId) => Pick<Submission, 'cancel' | 'written'> | undefined
   /** Submits the task locally instead of to a keeper. Resolves once it is in this machine's journal. */
@@ -121,8 +122,10 @@ export class KeeperHandOverSender {
     const moved = this.moved.get(entry.taskId)
     const isStale = away !== '' && entry.state === 'kept' && view.endedUnixMs === undefined
     const cancel = entry.isCancelPending || entry.state === 'withdrawn' ? 'cancel pending; ' : ''
+    const missingPath = view.endedUnixMs === undefined && this.init.describeOtherProtocol?.(peer)
     return {
       ...view,
+      ...(missingPath && { missingPath }),
       ...(isStale && { waits: `${cancel}last known state: its keeper ${name} is out of reach` }),
       ...(isAwaitingKeeperReply(entry) && {
         needsThisNode: 'waits_here',

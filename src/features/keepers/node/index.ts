@@ -144,6 +144,7 @@ function connect(host: Host) {
     onMissed: (peer) => host.hooks.one('sleepers')?.want(peer),
     reconsider: (entry) => newTasks.reconsider(entry),
     isGone: (peer) => node.orders.isOut(peer),
+    describeOtherProtocol: (peer) => node.otherProtocols.describe(peer),
     own: (id) => node.submitter.get(id),
     submit: (request) => core.submitHere(request),
     onAnswered: ({ taskId, folder }, refusal) => {

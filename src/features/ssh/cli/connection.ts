@@ -2,7 +2,7 @@
 
 import { spawnSync } from 'node:child_process'
 import { addAbortSignal, Readable, setDefaultHighWaterMark } from 'node:stream'
-import { CodedError, KiB, MiB, namesMissingPath, type TaskId, tryOrUndefined } from '../../../base/index.ts'
+import { CodedError, KiB, MiB, namesCutOffNode, type TaskId, tryOrUndefined } from '../../../base/index.ts'
 import { type Cli, exitCodeOfTask, locateRunningTask } from '../../../cli/index.ts'
 import { findTaskFailureHint, formatTaskEndClause } from '../../../cli/render/index.ts'
 import type { RunEvent, RunRequest, TaskView } from '../../../node/control/index.ts'
@@ -83,7 +83,7 @@ export async function serveConnection(cli: Cli, user: string, name: string): Pro
   const report = async (event: RunEvent): Promise<void> => {
     if (event.type === 'state') isRunning = event.state === 'running'
     if (event.type === 'state' && !isPassing) pass(event.taskId).catch(() => undefined)
-    if (event.type === 'state' && event.detail && namesMissingPath(event.detail)) await cli.tell(event.detail)
+    if (event.type === 'state' && event.detail && namesCutOffNode(event.detail)) await cli.tell(event.detail)
     if (event.type === 'result') result = event.task
     if (event.type !== 'output') return
     passedBytes += event.chunk.length

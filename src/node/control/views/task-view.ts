@@ -158,7 +158,7 @@ export const taskSchema = z.object({
   bound: optional(text),
   /** For a task bound to its node: when that node became unreachable. */
   awaySinceUnixMs: optional(unixMsField),
-  /** Names the two machines between which the task lacks a network path. */
+  /** Names the two machines between which the task lacks a network path, or which speak different protocols. */
   missingPath: optional(text),
   /** Set if the command was started more than once: how often it began again, and when and why it last did. */
   restarts: optional(z.object({ count, atUnixMs: unixMsField, reason: optional(text) })),
