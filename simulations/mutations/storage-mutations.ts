@@ -54,8 +54,8 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: 'src/store/store-head.ts',
-        find: 'if (mark !== undefined && mark > ledger.batch)',
-        replace: 'if (mark !== undefined && mark < 0)',
+        find: 'if (mark > ledger.batch)',
+        replace: 'if (mark < 0)',
       },
     ],
     scenarios: ['disks', 'authority'],

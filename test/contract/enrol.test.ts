@@ -23,7 +23,7 @@ describe('contract', () => {
   })
 
   it.each([
-    ['another version', { version: 2 }],
+    ['a version that is no protocol number', { version: 0 }],
     ['an invite id of another form', { inviteId: '../../etc/passwd' }],
     ['a scope id of another form', { scopeId: 'UPPER' }],
     ['a peer id of an RSA key', { peerId: 'QmYyQSo1c1Ym7orWxLYvCrM2EmxFTANf8wXmmE7DWjhx5N' }],

@@ -40,7 +40,7 @@ describe('enrolment', () => {
     ['null', 'null', 400, 'wire.malformed'],
     ['a prototype', '{"__proto__":{"version":1}}', 400, 'wire.malformed'],
     ['deep nesting', `${'['.repeat(8000)}`, 400, 'wire.malformed'],
-    ['another version', { ...ENROL_BODY, version: 2 }, 400, 'wire.malformed'],
+    ['without a protocol number', { ...ENROL_BODY, version: 0 }, 400, 'wire.malformed'],
     ['a field too few', { ...ENROL_BODY, proof: undefined }, 400, 'wire.malformed'],
     ['a body above the limit', 'x'.repeat(LIMITS.enrolRequestBytesMax + 1), 413, 'limit.exceeded'],
   ])('a body that is %s is refused with a code and no trace', async (_, body, status, code) => {

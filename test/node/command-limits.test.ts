@@ -7,7 +7,6 @@ import type { VirtualMesh } from './support/virtual-mesh.ts'
 
 const demand = { resources: { max_memory_mib: 64 } }
 
-/** Machines that are not restarted in this way report nothing, like those of version 0.1. */
 async function restart(mesh: VirtualMesh, name: string, blockers: readonly LimitBlocker[]): Promise<void> {
   mesh.kill(name)
   mesh.facts.set(name, { limit_obstacles: blockers })
@@ -18,16 +17,17 @@ async function restart(mesh: VirtualMesh, name: string, blockers: readonly Limit
 it('3 voters: a task goes only to a machine that can enforce its limits', async () => {
   const scene = await TaskScene.start()
   await restart(scene.mesh, 'b', ['cpu_not_delegated'])
+  await restart(scene.mesh, 'c', ['limits_need_service'])
   const end = (options: object) => scene.finish(scene.submit(['takes', '64'], options))
   expect(await end({ demand })).toMatchObject({ state: 'completed', attempt: { nodeId: 'b' } })
-  expect(await end({ demand, on: 'c' })).toMatchObject({ reason: 'limits_need_update', attempts: 0 })
+  expect(await end({ demand, on: 'c' })).toMatchObject({ reason: 'limits_need_service', attempts: 0 })
   const cores = { resources: { max_cores: 2 } }
   expect(await end({ demand: cores, on: 'b' })).toMatchObject({ reason: 'cpu_not_delegated', attempts: 0 })
 })
 
 it('3 voters: a worker whose record promises too much refuses, and the task does not run at home', async () => {
   const scene = await TaskScene.start()
-  await restart(scene.mesh, 'b', ['limits_need_service'])
+  for (const name of ['a', 'b', 'c']) await restart(scene.mesh, name, ['limits_need_service'])
   scene.mesh.facts.set('b', { limit_obstacles: [] })
   await scene.mesh.time.run(4000)
   const { task } = scene.submit(['takes', '1'], { demand })
@@ -52,7 +52,7 @@ it('3 voters: a command above its limit fails with out_of_memory after its retri
 it('2 nodes: a schedule needs a machine that enforces its limits, and its run tells the reason', async () => {
   const scene = await Scene.start(['desk', 'attic'])
   const line = 'add job --cron @daily --zone UTC --max-memory 1GiB --max-cores 0,5 -- takes 2000'
-  await restart(scene.mesh, 'attic', ['limits_need_service'])
+  for (const name of ['desk', 'attic']) await restart(scene.mesh, name, ['limits_need_service'])
   expect((await scene.type('desk', line)).err).toContain('populi service install')
   await restart(scene.mesh, 'attic', [])
   await scene.type('desk', line)

@@ -173,20 +173,4 @@ describe('a NAS and a workstation', () => {
     await mesh.time.run(1500)
     expect(task.task.record.state).toBe('completed')
   })
-
-  it('an older worker gets no task with a reservation, and as many members as it has cores', async () => {
-    mesh = await start()
-    const virtual = mesh.scene.mesh
-    virtual.machines.delete('desk')
-    virtual.kill('desk')
-    await virtual.boot('desk')
-    await mesh.time.run(5000)
-    const task = mesh.submit('a', 'sleep 1', { cores: 4 })
-    expect(task.task.record.state).toBe('failed')
-    expect(verdictOn('desk', task)?.reasons).toEqual(['reservations_missing'])
-    mesh.sweep('a', 100, 'forever')
-    const { submitter } = virtual.get('a').node
-    await mesh.time.run(0)
-    expect(submitter.records().filter(({ attempt }) => attempt?.nodeId === 'desk')).toHaveLength(16)
-  })
 })

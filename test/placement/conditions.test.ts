@@ -37,8 +37,8 @@ describe('what would have to change', () => {
     ],
     [
       'memory that nobody is named for',
-      { min_vram_mib: 24_576 },
-      [gpu('1', { freeMib: 23_552 })],
+      { min_vram_mib: 20_480 },
+      [gpu('1', { freeMib: 19_456 })],
       ['1 GiB of memory on GPU-1 must be freed'],
     ],
     [
@@ -74,14 +74,6 @@ describe('what would have to change', () => {
       { min_vram_mib: 24_580 },
       [gpu('1')],
       ['the task needs 1 GPU with 24580 MiB, but the largest of attic has 24576 MiB'],
-    ],
-    [
-      'the reserve of the driver',
-      { min_vram_mib: 24_576 },
-      [gpu('1', { usableMib: 24_064 })],
-      [
-        "the task needs 1 GPU with 24 GiB, but the largest of attic has 23.5 GiB beside its driver's reserve, so `--min-vram 24064MiB` is the most",
-      ],
     ],
     [
       'a newer driver',

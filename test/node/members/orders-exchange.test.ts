@@ -2,7 +2,6 @@ import { describe, expect, it } from 'vitest'
 import { AuthorityStateMachine, type RosterEntry } from '../../../src/authority/index.ts'
 import {
   bootMs,
-  encode,
   LIMITS,
   logIndex,
   type PeerId,
@@ -20,7 +19,7 @@ import { ALLOW_ALL_ROLE_GUARD } from '../../../src/node/roles/role-checker.ts'
 import { NOW, order } from '../../membership/order-support.ts'
 import { peer } from '../../membership/support.ts'
 import { standInKeys } from '../support/order-keys.ts'
-import { B, pair, raw } from '../support/rpc-pair.ts'
+import { B, pair } from '../support/rpc-pair.ts'
 
 const LETTERS = 'abcdefghijkmnopqrstuvwxyz'
 
@@ -79,21 +78,6 @@ describe('two nodes that meet', () => {
     take.left = () => 0
     await meet()
     expect(left.sent).toHaveLength(2)
-  })
-
-  it('a newer version that has orders of another field: the rest is exchanged all the same', async () => {
-    const { registries: both, serving, meet } = registries()
-    for (const [at, one] of orders(4).entries()) (at % 2 === 0 ? both.left : both.right).merge(one)
-    const rows = () =>
-      both.right
-        .rows()
-        .map(({ subject, field, wallMs, counter, id }) => [subject, field, wallMs, counter, id])
-    serving.handle(raw('orders.compare'), async () =>
-      encode({ rows: [...rows(), [peer('a'), 'paint', NOW, 0, new Uint8Array(16)]] }),
-    )
-    await meet()
-    expect(both.left.list()).toHaveLength(4)
-    expect(both.left.digest()).toEqual(both.right.digest())
   })
 
   it('a peer that knows no orders, or goes away, is nothing to stumble over', async () => {

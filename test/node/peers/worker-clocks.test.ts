@@ -38,7 +38,7 @@ beforeEach(() => {
       request: async (peer, { output }) => {
         asked.push('clock')
         if (isSilent) throw new CodedError('net.disconnected', { peer })
-        return output.decode(encode({ life: 3, clockMs: time.now() }), 'answer')
+        return output.decode(encode({ life: 3, clockMs: time.now(), wallMs: 0 }), 'answer')
       },
     },
     transport: {

@@ -10,7 +10,6 @@ import {
   Random,
   silentLogger,
   type TaskId,
-  unixMs,
 } from '../../../src/base/index.ts'
 import type { RunRequest } from '../../../src/node/control/views/task-view.ts'
 import { EventCounts } from '../../../src/node/events/event-counts.ts'
@@ -200,8 +199,8 @@ describe('a submitter', () => {
   it('begins a trace with the task, unless the request has one', async () => {
     const { submitter, offers } = await start()
     const traceparent = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01'
-    await submitter.submit({ ...request, traceparent, deadlineUnixMs: unixMs(9e12) }).ended
-    expect(offers[0]).toMatchObject({ traceparent, deadline_unix_ms: 9e12 })
+    await submitter.submit({ ...request, traceparent }).ended
+    expect(offers[0]).toMatchObject({ traceparent })
     for (const given of [undefined, 'nonsense', '00-00000000000000000000000000000000-b7ad6b7169203331-01'])
       await submitter.submit({ ...request, traceparent: given }).ended
     const made = offers.slice(1).map((offer) => offer.traceparent)

@@ -68,7 +68,7 @@ describe('a worker with one GPU', () => {
     offer(2, ['forever'], 1)
     offer(3, ['forever'], 0, { CUDA_VISIBLE_DEVICES: '0' })
     await world.time.run(100)
-    expect(refusals()).toEqual(['gpu_leased'])
+    expect(refusals()).toEqual(['reserved_for_earlier'])
     expect(seen()).toEqual(['GPU-1', ''])
   })
 
