@@ -74,7 +74,7 @@ const LONG_ISOLATED = [
   'test/write-faults/*.test.ts',
 ]
 
-/** Today's version in one mesh with each released one. */
+/** Today's version takes over from each released one. */
 const UPGRADE = 'test/upgrade/**/*.test.ts'
 
 /** The packages of `npm run release`, installed as a new user would. */

@@ -39,9 +39,9 @@ export const NIGHTLY_FILES = [
   // Real nodes for operations whose rules `npm test` checks in virtual time or with fakes.
   'test/e2e/{away,background,backup,events,expel,fleet,mesh-file,problems,reactions}.test.ts',
   'test/e2e/{missing-paths,rejoin,reused-node-id,rollout,saving,takeover,top,votes,waking}.test.ts',
-  // Single features beside older releases. Each release keeps its stored data and a mixed mesh in the default stages.
-  'test/upgrade/{amd-gpus,anywhere,arrays,bound-tasks,expel,files,fleet,guests}.test.ts',
-  'test/upgrade/{images-and-secrets,interrupt,mac,models,node-packages,own-keys,python,ssh}.test.ts',
+  // What single features of the releases have stored. Each release keeps a test of its data directory in the default stages.
+  'test/upgrade/{arrays,bound-tasks,files,guests}.test.ts',
+  'test/upgrade/{images-and-secrets,node-packages,own-keys,python}.test.ts',
   // Further builds and systems.
   'test/e2e/package.test.ts',
   'test/packages/{all-platforms,awake,image,limits,newcomer,restarts}.test.ts',

@@ -4,5 +4,10 @@ import { type Client, createControlClient } from '../../src/node/control/index.t
 
 export type ControlClient = Client<typeof ALL_CALLS>
 
+/** Tests also ask the nodes of releases. */
+const CALLS = Object.fromEntries(
+  Object.entries(ALL_CALLS).map(([name, call]) => [name, { ...call, isForAnyVersion: true }]),
+) as unknown as typeof ALL_CALLS
+
 export const controlClient = (dataDir: string, silenceMsMax?: number): ControlClient =>
-  createControlClient(dataDir, ALL_CALLS, silenceMsMax)
+  createControlClient(dataDir, CALLS, silenceMsMax)

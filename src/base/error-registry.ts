@@ -353,16 +353,10 @@ export const ERRORS = {
     'run populi with the account that runs the node; its folder must belong to that account, and other users must not be able to write to it',
   ),
   'control.older_node': entry(
-    'the node of this machine still runs version {version}, which would ignore {options}',
+    'populi {installed} is installed, but the node of this machine still runs version {version}',
     409,
     4,
-    'stop the node, and start it again with `populi up`',
-  ),
-  'agent.older_node': entry(
-    '`populi mcp` needs version 0.3 or newer, and the node of this machine still runs {version}',
-    409,
-    4,
-    'stop the node, and start it again with `populi up`',
+    'run `populi service restart`',
   ),
   'agent.not_allowed': entry('an agent may not {what}', 403, 4, 'ask your user to do it with `populi`'),
   'agent.outside_folder': entry(

@@ -57,7 +57,6 @@ export {
 } from './errors.ts'
 export { EVENT_KINDS, EVENT_TYPES, type EventKind, type EventKindOf, type EventType } from './event-types.ts'
 export { EXIT_SIGNAL_BASE, hasExitedItself } from './exit-status.ts'
-export { featureNameForOption, PROTOCOL_FEATURES, type ProtocolFeature } from './features.ts'
 export { describeFileError } from './file-error.ts'
 export { hasReverseProxyHeaders, isLocalHost } from './forwarded.ts'
 export { CLUSTER_LAUNCHER_FIELDS, LAUNCHER_TOKEN_VARIABLE, pickLauncherFields } from './group-launcher.ts'

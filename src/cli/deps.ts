@@ -63,7 +63,10 @@ export interface CliDeps {
     logPath: string,
     signal: AbortSignal,
     env?: NodeJS.ProcessEnv,
+    cwd?: string,
   ): Promise<void>
+  /** Starts a process that restarts the node when the task in which this program runs has ended. */
+  restartAfterTask(dataDir: string): Promise<void>
   /** Manages the systemd or launchd service that runs the node for this account. */
   readonly service: ServiceManager
 }

@@ -16,6 +16,7 @@ export async function startDetachedNode(
   logPath: string,
   signal: AbortSignal,
   env: NodeJS.ProcessEnv = process.env,
+  cwd?: string,
 ): Promise<void> {
   if (!existsSync(dirname(logPath))) throw new CodedError('store.absent', { path: dirname(logPath) })
   const log = openSync(logPath, 'a', PRIVATE)
@@ -23,6 +24,7 @@ export async function startDetachedNode(
   const child = spawn(process.execPath, [...process.execArgv, '--', process.argv[1] ?? '', ...argv], {
     detached: true,
     env,
+    cwd,
     stdio: ['ignore', 'pipe', log],
   })
   closeSync(log)

@@ -43,7 +43,6 @@ export { groupCommandsByHeading } from './help/layout.ts'
 export { absolutePath, type CliIo, createStreamSink, type OutputSink } from './io.ts'
 export { adaptErrorToDataDir } from './local-advice.ts'
 export { findMachineOrTask, wakePlaces } from './machine-or-task.ts'
-export { checkNodeSupportsOptions, checkNodeSupportsRequest, isOlderNode } from './older-node.ts'
 export {
   choiceOptionParser,
   createOptionParser,

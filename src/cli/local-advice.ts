@@ -5,7 +5,7 @@ import { isMembershipEndedError } from './setup/membership.ts'
 
 /** Matches the error codes whose hints suggest commands for the local node. Other hints may be meant for another machine. */
 const ABOUT_THIS_NODE =
-  /^(store\.|node\.(not_running|stopping|named)$|(control|agent)\.older_node$|task\.(groups_off|array_goes_on)$|enrol\.(no_address|expelled)$)/
+  /^(store\.|node\.(not_running|stopping|named)$|control\.older_node$|task\.(groups_off|array_goes_on)$|enrol\.(no_address|expelled)$)/
 
 const COMMAND = /`populi\s((?:up|down|leave|init|join|status|store|service)\b[^`]*)`/g
 

@@ -11,6 +11,7 @@ import type { CliDeps } from './deps.ts'
 import { startDetachedNode, startLogRotation } from './detached-node.ts'
 import { createProcessIo } from './io.ts'
 import { addPopuliToPath } from './own-command.ts'
+import { dropRestartMark, restartAfterTask } from './service/outside-task.ts'
 import { startSupervisedNode } from './service/supervised.ts'
 import { createServiceManager } from './service/this-machine.ts'
 
@@ -36,6 +37,7 @@ const deps: CliDeps = {
   start: async (options) => {
     const { startNode } = await loadNode()
     startLogRotation(options.dataDir)
+    dropRestartMark(process.env)
     const writeOwnCommand = addPopuliToPath(options.dataDir, process.env)
     const node = await startSupervisedNode(() => startNode({ ...options, features: FEATURES }), process.env)
     writeOwnCommand()
@@ -59,6 +61,7 @@ const deps: CliDeps = {
   keepSettings: async (dataDir, settings) =>
     (await loadNode()).saveSettingsFromFlags(dataDir, settings, FEATURES),
   startDetached: startDetachedNode,
+  restartAfterTask,
   rejoinStore: async (dataDir, options) => (await loadNode()).resetStoreForRejoin(dataDir, options),
   connect: createControlClient,
   service: createServiceManager(FEATURES),

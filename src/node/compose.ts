@@ -103,7 +103,7 @@ export async function composeNode(
     peerAddresses,
     seenBefore: createLastSeenLookup(events),
     expelling: new ExpulsionCommands({ ...opened, node }),
-    stop: () => void lifecycle.stop(),
+    stop: (isRestart) => void lifecycle.stop(undefined, isRestart),
   })
   const control = new ControlDispatcher(opened.audit, (id, call, args) => {
     if (node.submitter.get(id) !== undefined) return undefined

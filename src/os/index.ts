@@ -77,6 +77,7 @@ export {
   readFolderInodeId,
   readProcess,
   readProcessArguments,
+  readProcessFile,
   readProcessStatus,
   readProcessVariables,
   readSignalFacts,

@@ -65,7 +65,7 @@ test('expel names everything that ended, and everything that is left to do', asy
   for (const line of [
     'attic is out.',
     'nas did not answer. A machine that was off hears of it when it meets one that knows it.',
-    'Update populi on desk: the version there gives attic no tasks, but still talks to it.',
+    'desk cannot hear of it until all machines run the same version',
     'Tasks of attic that were running on this machine and end now: 2.',
     'Open invites that are void: 1.',
     'Tasks that ran on attic can run elsewhere in 31 s at the latest.',

@@ -2,7 +2,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { listTaskNotices } from '../../src/cli/render/task.ts'
 import type { TaskView } from '../../src/node/control/index.ts'
 import { write } from '../features/files/process/support.ts'
-import { ATTIC, DESK, DETAIL, DONE, FakeControl, output, result } from '../node/control/fake-control.ts'
+import { DETAIL, DONE, FakeControl, output, result } from '../node/control/fake-control.ts'
 import { temporaryFolder } from '../node/control/harness.ts'
 import { calling, cli } from './support.ts'
 
@@ -128,23 +128,6 @@ it.each([
 it('a named path inside a longer text is not replaced, and the notice has the variable for it', async () => {
   const { err } = await cli(['submit', '--path', 'photos', '--', 'sh', '-c', 'ls @photos'])
   expect(err).toMatch(/@photos in the command is not replaced.*"\$POPULI_PATH_PHOTOS"/)
-})
-
-it('`queue` says that priorities do not count between two keepers', async () => {
-  const control = new FakeControl()
-  const tasks = [ATTIC, 'nas'].map((submitter, at) => ({
-    ...DONE,
-    taskId: `${at + 1}`,
-    state: 'queued',
-    endedUnixMs: undefined,
-    typedOn: DESK,
-    submitter,
-  }))
-  control.searchTasks = async () => ({ tasks, next: undefined, unasked: [] }) as never
-  control.nodes = async () => [{ version: '0.6.0' }] as never
-  expect((await cli(['queue'], { control })).err).toBe('')
-  control.nodes = async () => [{ version: '0.5.0' }] as never
-  expect((await cli(['queue'], { control })).err).toContain('each have a queue')
 })
 
 it('`submit` says that a task in --after has failed already', async () => {

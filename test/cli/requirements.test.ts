@@ -33,24 +33,14 @@ test('what a task needs, as flags', async () => {
   })
 })
 
-test.each(['run', 'submit'])(
-  '%s gives no limits to a node of version 0.1, which would ignore them',
-  async (verb) => {
-    const control = new FakeControl()
-    const status = await control.status()
-    const line = [verb, '--max-memory', '8G', '--max-cores', '1.5', 'x']
-    control.status = async () => ({ ...status, role: undefined })
-    expect(await cli(line, { control })).toMatchObject({
-      code: 4,
-      err: expect.stringContaining('would ignore'),
-    })
-    control.status = async () => ({ ...status, role: 'admin' })
-    await cli(line, { control })
-    expect([...control.runs, ...control.submitted]).toMatchObject([
-      { demand: { resources: { max_memory_mib: 8192, max_cores: 1.5 } } },
-    ])
-  },
-)
+test.each(['run', 'submit'])('%s passes the limits on', async (verb) => {
+  const control = new FakeControl()
+  const line = [verb, '--max-memory', '8G', '--max-cores', '1.5', 'x']
+  await cli(line, { control })
+  expect([...control.runs, ...control.submitted]).toMatchObject([
+    { demand: { resources: { max_memory_mib: 8192, max_cores: 1.5 } } },
+  ])
+})
 
 test('labels may contain spaces, and are separated by commas', async () => {
   expect(await demandOf('--label', 'gaming pc, big', '--label', 'quiet')).toStrictEqual({

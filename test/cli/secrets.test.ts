@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
-import { FakeControl, STATUS } from '../node/control/fake-control.ts'
+import { FakeControl } from '../node/control/fake-control.ts'
 import { temporaryFolder } from '../node/control/harness.ts'
 import { cli, type Setup } from './support.ts'
 
@@ -98,21 +98,4 @@ test.each([
   const control = new FakeControl()
   await cli(['secret', 'set', 'A'], { control, stdin: [piped] })
   expect(control.storedSecrets.get('A')).toBe(value)
-})
-
-test.each([
-  ['run --env A x', '--env NAME'],
-  ['submit --secret A x', '--secret'],
-  ['exec --secret A 17 x', '--secret'],
-  ['shell --env A', '--env NAME'],
-  ['schedule add s --cron @daily --on attic --secret A x', '--secret'],
-  ['secret list', '`populi secret`'],
-])('`%s` does not reach a node of version 0.2', async (line, what) => {
-  const control = new FakeControl()
-  control.currentStatus = { ...STATUS, version: '0.2.0' }
-  expect(await cli(line.split(' '), { control, env: { A: '1' } })).toMatchObject({
-    code: 4,
-    err: expect.stringContaining(`would ignore ${what}`),
-  })
-  expect([...control.runs, ...control.submitted]).toEqual([])
 })

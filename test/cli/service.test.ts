@@ -79,12 +79,13 @@ test('restart waits for the tasks of a node that is in maintenance already, and 
 })
 
 test.for([
-  ['does not wait for tasks that go on', { runningHere: 2, endedByRestart: [] }, /^$/],
-  ['waits for an attached task', { runningHere: 3, endedByRestart: [7, 8] }, /^Waiting for task 8,/],
-  ['does not wait for itself', { runningHere: 2, endedByRestart: [7] }, /^The restart ends the task/],
-  ['drains a node that cannot keep tasks', { runningHere: 3 }, /^Waiting for 2 tasks, because/],
-  ['does not wait for itself on such a node', { runningHere: 1 }, /^The restart ends the task/],
-] as const)('restart inside task 7 %s', async ([, status, said]) => {
+  ['does not wait for tasks that go on', { runningHere: 2, endedByRestart: [] }, /^$/, 'restart'],
+  ['waits for an attached task', { runningHere: 3, endedByRestart: [7, 8] }, /^Waiting for task 8,/, 'later'],
+  ['lets that task end first', { runningHere: 2, endedByRestart: [7] }, /^$/, 'later'],
+  ['does so after an upgrade too', { runningHere: 1, endedByRestart: [], version: '0.0.9' }, /^$/, 'later'],
+  ['drains a node that cannot keep tasks', { runningHere: 3 }, /^Waiting for 2 tasks, because/, 'later'],
+  ['does not wait for itself on such a node', { runningHere: 1 }, /^$/, 'later'],
+] as const)('restart inside task 7 %s', async ([, status, said, call]) => {
   const control = idle()
   control.currentStatus = { ...STATUS, ...status }
   control.pause = async () => {
@@ -93,10 +94,24 @@ test.for([
   const service = new FakeService({})
   const { err } = await cli(['service', 'restart'], {
     control,
-    deps: { service },
+    deps: { service, restartAfterTask: async () => void service.calls.push('later') },
     env: { POPULI_TASK_ID: '7' },
   })
-  expect([err, service.calls]).toEqual([expect.stringMatching(said), ['restart']])
+  expect([err, service.calls]).toEqual([expect.stringMatching(said), [call]])
+  // Until a later restart, the node takes no new tasks.
+  expect(control.ordered.at(-1)?.on).toBe(call === 'later')
+})
+
+test('restart works on a machine whose role gives no orders', async () => {
+  const control = idle()
+  control.order = () =>
+    Promise.reject(new CodedError('role.not_allowed', { node: 'desk', role: 'worker', needed: 'admin' }))
+  const service = new FakeService({})
+  expect(await cli(['service', 'restart'], { control, deps: { service } })).toMatchObject({
+    code: 0,
+    err: '',
+  })
+  expect(service.calls).toEqual(['restart'])
 })
 
 test('down and remove end the tasks of a node that has crashed', async () => {

@@ -146,6 +146,7 @@ function fakeDeps(control: FakeControl): CliDeps {
     checkOwnInvite: async () => undefined,
     keepSettings: async (_, settings) => Object.keys(settings),
     startDetached: async () => undefined,
+    restartAfterTask: async () => undefined,
     rejoinStore: async () => ({ movedTo: '/data/db.damaged', store: SOUND, lost: [] }),
     connect: (_, calls) => controlOf(control).as('command line', calls),
     service: new FakeService(),

@@ -12,8 +12,8 @@ const KINDS: readonly Partial<TaskView>[] = [
   { submitter: ATTIC },
   { schedule: 'photos' },
   { model: 'qwen' },
-  { terminal: true },
-  { restartsAlways: true },
+  { kind: 'shell', terminal: true },
+  { kind: 'server', restartsAlways: true },
   { state: 'failed', name: 'typo', attached: false },
 ]
 

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest'
-import type { LeaseId } from '../../src/base/index.ts'
 import type { LocalTerminal } from '../../src/cli/home-terminal.ts'
 import { interceptEscapeKeys, KeystrokeBuffer } from '../../src/cli/typed-keys.ts'
 import { ATTIC, DETAIL, DONE, FakeControl, result, stateEvent } from '../node/control/fake-control.ts'
@@ -176,13 +175,11 @@ test('attach without an id lists what is open', async () => {
 
 test('exec: a command inside the execution of a running task, on its machine', async () => {
   const control = new FakeControl()
-  const running = { ...DETAIL, state: 'running', node: ATTIC, leaseId: 17 as LeaseId } as const
+  const running = { ...DETAIL, state: 'running', node: ATTIC, execution: 'its own' } as const
   control.task = async () => running
   const { code } = await cli(['exec', '--env', 'A=1', DETAIL.taskId, '--', 'ls', '-l'], { control })
   expect(code).toBe(0)
-  expect(control.runs).toMatchObject([
-    { argv: ['ls', '-l'], env: { A: '1' }, on: ATTIC, inside: `${DETAIL.taskId}-17` },
-  ])
+  expect(control.runs).toMatchObject([{ argv: ['ls', '-l'], env: { A: '1' }, on: ATTIC, inside: 'its own' }])
   control.task = async () => ({ ...running, state: 'queued' })
   expect(await cli(['exec', DETAIL.taskId, '--', 'ls'], { control })).toMatchObject({
     code: 4,

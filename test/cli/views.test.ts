@@ -2,6 +2,8 @@ import { expect, test } from 'vitest'
 import { CodedError, quoteForShell, taskId, unixMs } from '../../src/base/index.ts'
 import { printable, textWidth, truncateToWidth } from '../../src/cli/render/text.ts'
 import { ago, duration, formatMilliseconds } from '../../src/cli/render/time.ts'
+import { buildProblemViews } from '../../src/node/control/index.ts'
+import { buildClockProblem } from '../../src/node/control/mesh-problems.ts'
 import {
   ATTIC,
   DETAIL,
@@ -71,7 +73,12 @@ test('status and nodes: a GPU that is withheld, and why', async () => {
 
 test('status and nodes: a clock that is wrong, and by how much', async () => {
   const control = new FakeControl()
-  control.currentStatus = { ...STATUS, clocksApart: [{ node: ATTIC, aheadMs: 7_199_700 }] }
+  const clocksApart = [{ node: ATTIC, aheadMs: 7_199_700 }]
+  control.currentStatus = {
+    ...STATUS,
+    clocksApart,
+    problems: buildProblemViews(clocksApart.map(buildClockProblem)),
+  }
   expect((await cli(['status'], { control })).out).toContain(
     '\nclocks     compared with this machine, attic is 2 h ahead: correct the wrong clock, for example with `sudo timedatectl set-ntp true`\n',
   )

@@ -77,15 +77,6 @@ test.each([
   expect(control.shownWords.asked).toEqual([])
 })
 
-test('a node that is older than the program has no words', async () => {
-  const control = new FakeControl()
-  control.words = async () => {
-    throw new CodedError('wire.unknown_type', { what: 'control call', got: 'POST /v1/words' })
-  }
-  const { code, err } = await cli(['invite'], { control, ...TERMINAL })
-  expect([code, err.includes('three words')]).toEqual([0, false])
-})
-
 test.each([
   [['join', 'tiger maple canoe'], []],
   [['join', 'Tiger', 'maple,', 'canoe'], []],

@@ -162,7 +162,7 @@ describe.runIf(hasPython)('2 real nodes and the official client', () => {
     write('habits/.gitignore', 'data')
     write('habits/data/set', '')
 
-    expect(await answer('nohup sleep 600 > /dev/null 2>&1 &')).toContain('give it to `submit`')
+    expect(await answer('sleep 600 > /dev/null 2>&1 & sleep 1')).toContain('give it to `submit`')
     expect(await answer('source .venv/bin/activate; true')).toContain('write `.` for `source`')
     expect(await answer('pytest-of-the-laptop')).toMatch(/uv run PROGRAM.*`with: data` uploads it/)
     expect(await answer('cd /laptop/path && ls')).toContain('relative paths')

@@ -1,4 +1,4 @@
-/** Released command lines and nodes talk to today's over the control socket, so its bytes and audit entries are pinned. */
+/** Released command lines and Python packages talk to today's node over the control socket, so its bytes and audit entries are pinned. */
 
 import { connect } from 'node:net'
 import { expect, test } from 'vitest'

@@ -1,144 +1,113 @@
+/** A mesh of the last release is upgraded as the manual says, without systemd and in the middle of its work. */
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
+import { z } from 'zod'
+import { freePorts } from '../../bootstrap/bench/contestant.ts'
 import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
-import { BEFORE_0_2, RELEASES } from '../../bootstrap/testbeds/released/releases.ts'
+import { RELEASES } from '../../bootstrap/testbeds/released/releases.ts'
+import { present } from '../../src/base/index.ts'
+import { VERSION } from '../../src/node/version.ts'
+import { untilConnected, untilLeader, untilTask } from '../e2e/support/conditions.ts'
 import { isShortRun } from '../nightly.ts'
-import { LegacyProgram } from './support/legacy-program.ts'
-import { type Machine, PATIENT, type Past } from './support/machine.ts'
-import { PrintingTask } from './support/printing-task.ts'
+import { type Machine, PATIENT } from './support/machine.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
 
-const STEP_MS = 600_000
+/** All orders of the worker, the keeper and the laptop. The third voter takes each place in turn. */
+const ORDERS = [
+  'worker keeper desk laptop',
+  'laptop desk keeper worker',
+  'desk keeper worker laptop',
+  'worker laptop keeper desk',
+  'keeper desk laptop worker',
+  'laptop worker desk keeper',
+]
 
-describe.each(isShortRun() ? RELEASES.slice(-1) : RELEASES)(
-  '3 real nodes of version $version, upgraded one after the other',
-  (release) => {
-    let released: ReleasedMachines
-    let a: Machine
-    let b: Machine
-    let c: Machine
-    let all: readonly Machine[]
-    let legacy: LegacyProgram
-    const pasts = new Map<Machine, Past>()
-    /** Submitted on a. It runs on c while b and a are upgraded. */
-    let steady: PrintingTask
-    /** Submitted on b. It runs on c until c stops, and then on b. */
-    let moving: PrintingTask
-    /** Submitted on c. It waits for a, which is in maintenance until all nodes are upgraded. */
-    let waiting: string
+const coresShape = z.array(z.looseObject({ nodeId: z.string(), givenCores: z.number().nullish() }))
 
-    beforeAll(async () => {
-      released = await ReleasedMachines.of(release)
-      a = released.add('a')
-      b = released.add('b')
-      c = released.add('c')
-      all = [a, b, c]
-      await formMesh(a, [b, c], () => undefined)
-      await Promise.all([a.expectRuns(b), b.expectRuns(c), c.expectRuns(a)])
-      legacy = await LegacyProgram.join(c, all)
-      await released.add('d').join(a)
-      await a.cli(['admin', 'retire', 'd', '--yes'])
-      await b.cli(['admin', 'maintenance', 'a', '--reason', 'no guests'])
-      steady = await PrintingTask.submit(a, ['--on', 'c'], join(released.folder, 'steady'))
-      moving = await PrintingTask.submit(b, [], join(released.folder, 'moving'))
-      waiting = await c.submit(['--on', 'a', '--fallback', 'none'], 'echo done at last')
-      await Promise.all([steady.expectOn('c'), moving.expectOn('c')])
-      for (const machine of all) pasts.set(machine, await machine.past())
-    }, STEP_MS)
+it.for(isShortRun() ? ORDERS.slice(0, 2) : ORDERS)(
+  '3 voters and a laptop, upgraded in the order %s: the training goes on, no task runs twice, and all results arrive',
+  { timeout: 600_000 },
+  async (order) => {
+    const released = await ReleasedMachines.of(present(RELEASES.at(-1), 'a release'))
+    onTestFinished(() => released.end())
+    const ports = [...(await freePorts(4))]
+    const add = (name: string, env = {}) => released.add(name, released.program, ports.pop(), env)
+    const worker = add('worker')
+    const keeper = add('keeper')
+    const desk = add('desk')
+    const laptop = add('laptop', { VOX_MESH_DEVICE_CLASS: 'laptop' })
+    const all = [worker, keeper, desk, laptop]
+    const inOrder = order.split(' ').flatMap((name) => all.filter((machine) => machine.name === name))
+    await formMesh(desk, [keeper, worker, laptop], () => undefined)
+    await untilConnected(all)
+    expect((await desk.status()).authority.voters).not.toContain('laptop')
 
-    afterAll(async () => {
-      await legacy?.end()
-      await released?.end()
-    }, STEP_MS)
+    const project = join(released.folder, 'project')
+    await mkdir(project)
+    await writeFile(join(project, 'input'), 'made from the input\n')
+    const starts = join(released.folder, 'starts')
+    const steps = join(released.folder, 'steps')
+    const gate = (name: string) => join(released.folder, `${name}.end`)
+    const submit = async (name: string, options: readonly string[], work = ':'): Promise<string> => {
+      const script = `echo ${name} >> ${starts}; ${work}; cp input ${name}.out`
+      const words = ['submit', '--files', '--keeper', 'keeper', '--on', 'worker', ...options]
+      return (await laptop.cli([...words, '--', 'bash', '-c', script], '', project)).trim()
+    }
+    const cores = (await desk.json(coresShape, ['nodes'])).find(
+      ({ nodeId }) => nodeId === 'worker',
+    )?.givenCores
+    const allCores = ['--cpus', `${cores}`]
+    const short = await submit('short', [], `until [ -e ${gate('short')} ]; do sleep 0.2; done`)
+    await untilTask(keeper, short, { state: 'running' })
+    const step = `echo "step $((++i))" | tee -a ${steps}; sleep 0.2`
+    const training = await submit('training', allCores, `until [ -e ${gate('training')} ]; do ${step}; done`)
+    await untilTask(keeper, training, { state: 'running' })
+    const queue = [await submit('first', allCores), await submit('second', allCores)]
+    for (const id of queue) await keeper.expectWaits(id)
+    for (const id of queue) await untilTask(laptop, id, { needsThisNode: null })
 
-    const upgrade = async (machine: Machine): Promise<void> => {
-      machine.install(TODAY)
-      await machine.end('SIGTERM')
-      await machine.up()
+    // Unless you sit at the laptop, it is off until its turn, and a result waits for it.
+    const isLaptopOff = inOrder.at(-1) !== laptop
+    if (isLaptopOff) {
+      await laptop.end('SIGTERM')
+      await writeFile(gate('short'), '')
+      await untilTask(keeper, short, { state: 'completed' })
+    }
+    const seat = isLaptopOff ? present(inOrder.at(-1), 'a machine') : laptop
+    for (const machine of inOrder) {
+      if (machine === laptop && isLaptopOff) {
+        laptop.install(TODAY)
+        await laptop.up()
+      } else await upgrade(machine, seat)
+      if (machine === worker) await writeFile(gate('short'), '')
     }
 
-    /** Checks that each machine sees the other two, and that one of the named machines leads. */
-    async function expectLeader(...names: readonly string[]): Promise<void> {
-      for (const machine of all)
-        await vi.waitFor(async () => {
-          const { authority, members } = await machine.status()
-          expect(names).toContain(authority.leader)
-          expect(authority.voters).toHaveLength(3)
-          expect(members.alive).toBe(3)
-        }, PATIENT)
-    }
-
-    async function expectAllAsBefore(): Promise<void> {
-      for (const [machine, past] of pasts) pasts.set(machine, await machine.expectPast(past))
-      await legacy.expectKnown()
-      await c.expectWaits(waiting)
-      await Promise.all([a.expectRuns(b), b.expectRuns(c)])
-      await Promise.all([a.expectRuns(c), c.expectRuns(b)])
-      await Promise.all([b.expectMaintenance(a), c.expectMaintenance(a)])
-    }
-
-    it(
-      '1 of 3 is upgraded and an old node leads: nothing is lost, and old and new nodes run commands for each other',
-      async () => {
-        await upgrade(b)
-        await expectLeader('a', 'c')
-        if (BEFORE_0_2.includes(release)) {
-          const forward = b.cli(['forward', 'c', `0:${new URL(c.facadeUrl).port}`])
-          await expect(forward).rejects.toThrow('version of populi on c cannot forward ports')
-        } else await b.expectForwards(c)
-        await steady.expectRenewal(all)
-        await moving.expectOn('c')
-        await expectAllAsBefore()
-      },
-      STEP_MS,
-    )
-
-    it(
-      '2 of 3 are upgraded: a task goes on during the upgrade of its submitter, which then has its whole output and result',
-      async () => {
-        await upgrade(a)
-        await steady.expectRenewal(all)
-        await steady.end()
-        expect(await a.task(steady.id)).toMatchObject({ node: 'c', exitCode: 3, starts: 1, finalResults: 1 })
-        expect(await a.cli(['logs', steady.id])).toBe(await steady.printed())
-      },
-      STEP_MS,
-    )
-
-    it(
-      '2 of 3 are upgraded and a new node leads: nothing is lost, and a task moves from an old worker to a new one',
-      async () => {
-        // Only an upgraded node can lead while the old one is off.
-        await c.end('SIGTERM')
-        await vi.waitFor(
-          async () => expect(['a', 'b']).toContain((await a.status()).authority.leader),
-          PATIENT,
-        )
-        await moving.expectOn('b')
-        await c.up()
-        await expectLeader('a', 'b')
-        await expectAllAsBefore()
-      },
-      STEP_MS,
-    )
-
-    it(
-      '3 of 3 are upgraded: an order of an old node holds until it is lifted, each task ends once, and new features work',
-      async () => {
-        await upgrade(c)
-        await moving.expectRenewal(all)
-        await expectAllAsBefore()
-        // The mesh refuses this while one of its nodes has version 0.1.
-        await released.add('new-d', TODAY).join(a, 'd')
-        await c.cli(['admin', 'maintenance', 'a', '--off'])
-        await c.cli(['wait', waiting])
-        expect(await c.task(waiting)).toMatchObject({ state: 'completed', node: 'a', finalResults: 1 })
-        expect(await c.cli(['logs', waiting])).toBe('done at last\n')
-        await moving.end()
-        expect(await b.task(moving.id)).toMatchObject({ node: 'b', exitCode: 3, starts: 2, finalResults: 1 })
-        expect(await b.cli(['logs', moving.id])).toMatch(await moving.printedLast())
-      },
-      STEP_MS,
-    )
+    await untilConnected(all)
+    await untilLeader(all)
+    await untilTask(laptop, training, { state: 'running' })
+    await writeFile(gate('training'), '')
+    for (const id of [short, training, ...queue])
+      await untilTask(laptop, id, { state: 'completed', node: 'worker', starts: 1 })
+    const names = ['short', 'training', 'first', 'second']
+    expect(await readFile(starts, 'utf8')).toBe(`${names.join('\n')}\n`)
+    expect(await laptop.cli(['logs', training])).toBe(await readFile(steps, 'utf8'))
+    for (const name of names)
+      await expect
+        .poll(() => readFile(join(project, `${name}.out`), 'utf8'), PATIENT)
+        .toBe('made from the input\n')
+    for (const machine of [worker, keeper, desk]) await laptop.expectRuns(machine)
   },
 )
+
+async function upgrade(machine: Machine, seat: Machine): Promise<void> {
+  const restart = ['service', 'restart']
+  machine.install(TODAY)
+  if (machine === seat) await seat.cli(restart)
+  else {
+    const there = [process.execPath, TODAY, '--data-dir', machine.dataDir, ...restart]
+    const said = await seat.cli(['run', '--tty', '--on', machine.name, '--', ...there])
+    expect(said).toContain('The node restarts when this task has ended.')
+  }
+  await expect.poll(() => machine.status(), PATIENT).toMatchObject({ version: VERSION })
+}

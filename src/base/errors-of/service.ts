@@ -18,7 +18,7 @@ export const SERVICE_ERRORS = {
     'populi is not installed as a service of this account',
     404,
     3,
-    'run `populi service install`',
+    'run `populi service install`; without systemd, `populi up --detach` starts the node',
   ),
   'service.other_folder': entry(
     'the service of this account runs the node in {path}',

@@ -2,8 +2,11 @@
 
 import type { Command } from 'commander'
 import { CodedError, isErrorWithCode } from '../../base/index.ts'
+import { UPGRADE_CALLS } from '../../node/control/index.ts'
+import { sendSignal } from '../../os/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { printable } from '../render/text.ts'
+import { findNodeProcess } from '../service/node-process.ts'
 
 const POLL_MS = 200
 const STOPS_NAMED_MAX = 5
@@ -38,14 +41,13 @@ export function addDownCommand(cli: Cli, program: Command): void {
 
 /** Lists the work that stops with this node. Query errors are ignored, so that they cannot block the shutdown. */
 async function whatStops(cli: Cli): Promise<{ stops: readonly { message: string }[]; runningHere: number }> {
-  try {
-    const { nodeId, runningHere } = await cli.client.status()
-    const stops = await Promise.all(cli.features.map((feature) => feature.stopsWith?.(cli, nodeId) ?? []))
-    return { stops: stops.flat(), runningHere }
-  } catch (thrown) {
-    if (thrown instanceof CodedError) return { stops: [], runningHere: 0 }
-    throw thrown
+  const ignoreCoded = (thrown: unknown): undefined => {
+    if (!(thrown instanceof CodedError)) throw thrown
   }
+  const status = await cli.clientOf(UPGRADE_CALLS).status().catch(ignoreCoded)
+  const asked = cli.features.map((feature) => (status && feature.stopsWith?.(cli, status.nodeId)) ?? [])
+  const stops = await Promise.all(asked).catch(ignoreCoded)
+  return { stops: stops?.flat() ?? [], runningHere: status?.runningHere ?? 0 }
 }
 
 function stopsText(stops: readonly { message: string }[]): string {
@@ -60,8 +62,15 @@ function stopsText(stops: readonly { message: string }[]): string {
  * @throws CodedError `node.not_running`, unless there were such tasks, or the service has just stopped the node
  */
 export async function stopNode(cli: Cli, isStopped: boolean): Promise<number> {
+  const client = cli.clientOf(UPGRADE_CALLS)
   try {
-    await cli.client.stop()
+    await client.stop().catch(async (thrown: unknown) => {
+      // A node without this call stops at a signal.
+      const isUnknown = isErrorWithCode(thrown, 'wire.unknown_type')
+      const node = isUnknown && findNodeProcess(cli.dataDir, (await client.status()).pid)
+      if (!node) throw thrown
+      sendSignal(node.pid, 'SIGTERM')
+    })
   } catch (thrown) {
     if (!isErrorWithCode(thrown, 'node.not_running')) throw thrown
     const ended = await cli.deps.endSurvivingTasks(cli.dataDir)

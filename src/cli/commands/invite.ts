@@ -68,7 +68,7 @@ async function inviteWithRetries(cli: Cli, request: InviteRequest): Promise<Invi
 }
 
 const SUBMITTER_RISK =
-  'It will be a guest: machines that lend themselves run its tasks in a sandbox, which can still reach their network. `populi guests` on each of them shows whether it is ready for that. A machine with populi 0.2 or older has no sandbox, so update it first.\n'
+  'It will be a guest: machines that lend themselves run its tasks in a sandbox, which can still reach their network. `populi guests` on each of them shows whether it is ready for that.\n'
 
 /** Describes the role and duration that the invite grants, such as `, as a worker and for 7 d`. */
 function membership(role: Role | undefined, forMs: number | undefined): string {

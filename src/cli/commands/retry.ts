@@ -93,9 +93,7 @@ async function retry(
   const exportedValues = variables?.values
   const changes =
     (members ?? exportedValues) ? { ...NO_CHANGES, ...typed.changes, members, exportedValues } : typed.changes
-  const again = await (changes
-    ? cli.client.retryChanged(task, { ...request, changes })
-    : cli.client.retry(task, request))
+  const again = await cli.client.retry(task, { ...request, changes })
   await cli.answer(again, ({ taskId }) => `${taskId}\n`)
   const { sent, inside } = again.folder ?? {}
   // The new task exists already, so a failed lookup must not fail the command.

@@ -7,12 +7,16 @@ import {
   type NodeEvent,
   type OrderRequest,
   RESTART_ORDER_REASON,
+  UPGRADE_CALLS,
 } from '../../node/control/index.ts'
 import { addCommand, addParentCommand, type Cli } from '../command.ts'
+import { nodeLogPath } from '../detached-node.ts'
 import { exitCodeOfSignal } from '../exit-code.ts'
 import { renderFields } from '../render/table.ts'
 import { formatErrorSentences } from '../render/text.ts'
 import { ago, moment } from '../render/time.ts'
+import { adoptPriorities, findNodeProcess, hasGuardian, replaceNodeProcess } from '../service/node-process.ts'
+import { untilCallingTaskEnded } from '../service/outside-task.ts'
 import type { ServiceView } from '../service/service-manager.ts'
 
 export function addServiceCommand(cli: Cli, program: Command): void {
@@ -67,17 +71,56 @@ function addRestart(cli: Cli, service: Command): void {
   addCommand<{ now?: boolean }>(cli, service, 'restart', {
     summary: 'start the node again without interrupting its tasks',
     description:
-      'Tasks of `populi submit` and shells go on during the restart. The command first waits for those that a restart would end, such as a plain `populi run`, and the node gets no new tasks meanwhile. Ctrl-C ends the waiting, and the node goes on as before.',
+      'Tasks of `populi submit` and shells go on during the restart. The command first waits for those that a restart would end, such as a plain `populi run`, and the node gets no new tasks meanwhile. Ctrl-C ends the waiting, and the node goes on as before. Without a service, the new node runs in the background, with the flags and variables of the old one. Inside a task that the restart would end or cut off, the command returns, and the node restarts when that task has ended.',
     examples: ['populi service restart', 'populi service restart --now'],
     run: async ({ now = false }) => {
-      const { dataDir, state } = await ownService(cli)
-      // Validate populi.toml before restarting, so that a typo does not take down a running node.
-      await cli.deps.service.check(dataDir)
-      const restart = () => cli.deps.service.restart()
-      const view = now || state !== 'running' ? await restart() : await afterDrain(cli, dataDir, restart)
-      if (view !== undefined) await cli.answer(view, () => renderService(cli, view, undefined))
+      await untilCallingTaskEnded(cli)
+      const isInstalled = (await cli.deps.service.status()) !== undefined
+      await (isInstalled ? restartService(cli, now) : restartWithoutService(cli, now))
     },
   }).option('--now', 'do not wait: end the tasks that cannot go on during a restart')
+}
+
+async function restartService(cli: Cli, now: boolean): Promise<void> {
+  const { dataDir, state } = await ownService(cli)
+  cli.dataDir = dataDir
+  // Validate populi.toml before restarting, so that a typo does not take down a running node.
+  await cli.deps.service.check(dataDir)
+  const restart = async (): Promise<void> => {
+    const view = await cli.deps.service.restart()
+    await cli.answer(view, () => renderService(cli, view, undefined))
+  }
+  await (now || state !== 'running' ? restart() : afterDrain(cli, 'service', restart))
+}
+
+async function restartWithoutService(cli: Cli, now: boolean): Promise<void> {
+  const { dataDir } = cli
+  const client = cli.clientOf(UPGRADE_CALLS)
+  const status = await client.status().catch((thrown: unknown) => {
+    if (!isErrorWithCode(thrown, 'node.not_running', 'store.absent')) throw thrown
+  })
+  const node = status && findNodeProcess(dataDir, status.pid)
+  if (!node) throw new CodedError('service.absent')
+  await cli.deps.service.check(dataDir)
+  if (!adoptPriorities(node))
+    await cli.tell('the new node gets the low CPU priority of this command; `populi run --tty` avoids that')
+  const restart = async (): Promise<void> => {
+    await replaceNodeProcess(cli, node)
+    const { nodeId, version, pid } = await client.status()
+    const log = nodeLogPath(dataDir)
+    const text = `${nodeId} runs populi ${version} in the background until the next reboot. Its log is ${log}.\n`
+    await cli.answer({ state: 'running', dataDir, pid, log }, () => text)
+  }
+  if (!now) return afterDrain(cli, 'process', restart)
+  await (cli.io.env['POPULI_TASK_ID'] ? deferRestart(cli) : restart())
+}
+
+async function deferRestart(cli: Cli): Promise<void> {
+  const { dataDir } = cli
+  await cli.deps.restartAfterTask(dataDir)
+  const log = nodeLogPath(dataDir)
+  const text = `The node restarts when this task has ended. A failure is reported in ${log}.\n`
+  await cli.answer({ state: 'restarting', dataDir, log }, () => text)
 }
 
 function addRemove(cli: Cli, service: Command): void {
@@ -160,20 +203,17 @@ export function formatLingerAdvice({ io }: Cli, { startsAtBoot }: ServiceView): 
 
 const POLL_EVERY_MS = 1000
 
+/** What runs the node: a service, or only a process. */
+type Runner = 'service' | 'process'
+
 /**
- * Puts the node in `dataDir` in maintenance, waits for the tasks that a restart would end, and then calls `work`. Afterwards
+ * Puts the node in maintenance, waits for the tasks that a restart would end, and then restarts it, unless Ctrl-C came first. Afterwards
  * the node gets tasks again, unless it was in maintenance before.
- * @returns `undefined` after Ctrl-C: `work` was not called.
  */
-async function afterDrain<Result>(
-  cli: Cli,
-  dataDir: string,
-  work: () => Promise<Result>,
-): Promise<Result | undefined> {
-  const client = cli.deps.connect(dataDir, CORE_CALLS)
+async function afterDrain(cli: Cli, runner: Runner, restart: () => Promise<void>): Promise<void> {
+  const client = cli.clientOf(UPGRADE_CALLS)
   const self = (await client.nodes()).find((node) => node.self)
-  if (self === undefined) return work()
-  const wasInMaintenance = self.orders.maintenance
+  if (self === undefined) return restart()
   const order: OrderRequest = {
     node: self.nodeId,
     field: 'maintenance',
@@ -182,31 +222,38 @@ async function afterDrain<Result>(
     until: undefined,
     drainMs: undefined,
   }
-  if (!wasInMaintenance) await client.order(order)
+  // Only an admin can give orders. Another machine goes on taking tasks while it waits.
+  let mustLift = !self.orders.maintenance && (await client.order(order).then(Boolean, ignoreRoleRefusal))
   const interrupted = Promise.withResolvers<number>()
   const release = cli.io.onInterrupt((signal) => interrupted.resolve(exitCodeOfSignal(signal)))
   try {
-    const exitCode = await Promise.race([untilRestartIsSafe(cli, dataDir), interrupted.promise])
-    if (exitCode === undefined) return await work()
-    cli.exitCode = exitCode
-    return undefined
+    const next = await Promise.race([untilRestartIsSafe(cli, runner), interrupted.promise])
+    if (typeof next === 'number') cli.exitCode = next
+    else if (next === 'now') await restart()
+    else {
+      await deferRestart(cli)
+      // The next node lifts the order.
+      mustLift = false
+    }
   } finally {
     release()
-    if (!wasInMaintenance)
+    if (mustLift)
       await client.order({ ...order, on: false, reason: undefined }).catch(() => sayHeld(cli, self.nodeId))
   }
+}
+
+function ignoreRoleRefusal(thrown: unknown): false {
+  if (isErrorWithCode(thrown, 'role.not_allowed')) return false
+  throw thrown
 }
 
 const sayHeld = (cli: Cli, node: string): Promise<void> =>
   cli.say(`${node} stays in maintenance until its node starts again.\n`)
 
-async function untilRestartIsSafe(cli: Cli, dataDir: string): Promise<undefined> {
+async function untilRestartIsSafe(cli: Cli, runner: Runner): Promise<'now' | 'after_own_task'> {
   for (let said = ''; ; await cli.io.pause(POLL_EVERY_MS)) {
-    const { waitsFor, endsOwnTask } = await findRestartBlocker(cli, dataDir)
-    if (waitsFor === undefined) {
-      if (endsOwnTask) await cli.say('The restart ends the task in which this command runs.\n')
-      return undefined
-    }
+    const { waitsFor, disturbsOwnTask } = await findRestartBlocker(cli, runner)
+    if (waitsFor === undefined) return disturbsOwnTask ? 'after_own_task' : 'now'
     if (waitsFor !== said)
       await cli.say(`Waiting for ${waitsFor}. \`populi service restart --now\` does not wait.\n`)
     said = waitsFor
@@ -216,21 +263,25 @@ async function untilRestartIsSafe(cli: Cli, dataDir: string): Promise<undefined>
 /** The task in which this command runs is not waited for, because it could never end. */
 async function findRestartBlocker(
   cli: Cli,
-  dataDir: string,
-): Promise<{ waitsFor?: string; endsOwnTask?: boolean }> {
-  const client = cli.deps.connect(dataDir, CORE_CALLS)
+  runner: Runner,
+): Promise<{ waitsFor?: string; disturbsOwnTask?: boolean }> {
+  const client = cli.clientOf(UPGRADE_CALLS)
   const own = cli.io.env['POPULI_TASK_ID'] || undefined
-  const { endedByRestart, runningHere } = await client.status()
+  const { endedByRestart, runningHere, version } = await client.status()
   const count = runningHere - (own === undefined ? 0 : 1)
-  if (endedByRestart === undefined && count > 0)
+  // Without a service, nothing ends the guardian.
+  const endsAll = endedByRestart === undefined && (runner === 'service' || !(await hasGuardian(cli.dataDir)))
+  if (endsAll && count > 0)
     return {
-      waitsFor: `${count === 1 ? '1 task' : `${count} tasks`}, because the node is too old to keep tasks during a restart, or has no systemd scope for them`,
+      waitsFor: `${count === 1 ? '1 task' : `${count} tasks`}, because this node cannot keep tasks during a restart`,
     }
   // Stopping the node also ends the attached tasks that it has submitted to other machines.
   const attached = (await client.tasks()).filter((task) => task.attached && task.endedUnixMs === undefined)
   const ids = new Set([...(endedByRestart ?? []), ...attached.map(({ taskId }) => taskId)].map(String))
-  const endsOwnTask = own !== undefined && (ids.delete(own) || endedByRestart === undefined)
-  if (ids.size === 0) return { endsOwnTask }
+  // After an upgrade, the node may be cut off from the submitter of that task.
+  const disturbsOwnTask =
+    own !== undefined && (ids.delete(own) || endsAll || runner === 'process' || version !== cli.deps.version)
+  if (ids.size === 0) return { disturbsOwnTask }
   return {
     waitsFor: `${ids.size === 1 ? 'task' : 'tasks'} ${[...ids].join(', ')}, which a restart would end`,
   }

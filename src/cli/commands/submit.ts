@@ -113,6 +113,8 @@ export function addRequestCommand(cli: Cli, program: Command): void {
       'Takes the options of `populi submit` and the project file, and prints the socket of the node and the request as JSON. It starts nothing. The Python package uses it. The request contains the values of `--env NAME` and `--env-file`.',
     examples: ['populi request --gpus 1 -- python3 train.py'],
     run: async (options, argv) => {
+      // Any call fails if the node is stopped or outdated, which the program that sends the request could not explain.
+      await cli.client.orders()
       const request = await buildSubmission(cli, command, options, argv)
       await cli.answer({ socket: await findControlSocket(cli.dataDir), request }, (all) => `${toJson(all)}\n`)
     },

@@ -208,11 +208,9 @@ const STAY_CAUSES: Readonly<Record<string, string>> = {
   foreign:
     'it is downloaded too, but belongs to another account, so only root can free its space, in `files/deleted` of the data directory; `docker run --user` avoids that',
   too_deep: 'its folders are nested too deeply',
-  // From a worker of version 0.5.
   git_failed: 'git could not read its new commits there, and the next task replaces it',
   sent_cache: 'of a cache, only the uploaded files are downloaded, and no new ones',
   outside: 'it lies outside of the folder, and is deleted with the copy',
-  // From a worker before version 0.7.
   recent: 'a checkpoint of the last seconds, which may be incomplete, comes only with `--get`',
 }
 /** Unlike a cache, these folders hold no state of a server. */

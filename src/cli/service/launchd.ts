@@ -6,7 +6,7 @@
 import { appendFile, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CodedError, quoteForShell } from '../../base/index.ts'
-import type { CoreClient } from '../../node/control/index.ts'
+import type { Client, UPGRADE_CALLS } from '../../node/control/index.ts'
 import { syncPath } from '../../os/index.ts'
 import { nodeLogPath } from '../detached-node.ts'
 import {
@@ -36,7 +36,7 @@ const SUDO = ['sudo', '-p', 'Password of %p, to change the service of populi: ']
 export interface LaunchdHost extends ServiceHost {
   readonly user: string
   readonly home: string
-  connect(dataDir: string): Pick<CoreClient, 'status' | 'stop'>
+  connect(dataDir: string): Pick<Client<typeof UPGRADE_CALLS>, 'status' | 'stop'>
 }
 
 export class LaunchdService implements ServiceManager {

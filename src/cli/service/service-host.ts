@@ -1,7 +1,7 @@
 /** The interface between a service manager and its machine, and the checks that all service managers share. */
 import { readFile } from 'node:fs/promises'
 import { CodedError, isErrorWithCode, quoteForShell } from '../../base/index.ts'
-import type { CoreClient } from '../../node/control/index.ts'
+import type { Client, UPGRADE_CALLS } from '../../node/control/index.ts'
 import type { RelaunchCommand } from './program.ts'
 
 interface Ended {
@@ -18,7 +18,7 @@ export interface ServiceHost {
   /** Runs a program. Never rejects. */
   call(argv: readonly string[]): Promise<Ended>
   pause(ms: number): Promise<void>
-  connect(dataDir: string): Pick<CoreClient, 'status'>
+  connect(dataDir: string): Pick<Client<typeof UPGRADE_CALLS>, 'status'>
   program(): RelaunchCommand
   /** Reads the settings that the unit depends on. @throws CodedError `store.absent`, `config.…` */
   settings(dataDir: string): Promise<{ readonly witness: boolean; readonly stopGraceMs: number }>

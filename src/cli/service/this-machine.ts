@@ -5,7 +5,7 @@ import { homedir, userInfo } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import type { SettingsContributor } from '../../base/values/index.ts'
-import { CORE_CALLS, createControlClient } from '../../node/control/index.ts'
+import { createControlClient, UPGRADE_CALLS } from '../../node/control/index.ts'
 import { isMacos } from '../../os/index.ts'
 import { LaunchdService } from './launchd.ts'
 import { findRelaunchCommand } from './program.ts'
@@ -21,7 +21,7 @@ export function createServiceManager(features: readonly SettingsContributor[]): 
     env,
     call: (argv) => call(argv, { XDG_RUNTIME_DIR: `/run/user/${uid}`, ...env, LC_ALL: 'C', TZ: 'UTC' }),
     pause: (ms) => setTimeout(ms),
-    connect: (dataDir) => createControlClient(dataDir, CORE_CALLS),
+    connect: (dataDir) => createControlClient(dataDir, UPGRADE_CALLS),
     program: findRelaunchCommand,
     settings: (dataDir) => readSettings(dataDir, features),
   } satisfies Omit<ServiceHost, 'unitFolder'>

@@ -72,7 +72,7 @@ export async function startOrSetUp(
 /** Rewords `store.in_use` for its usual cause: the node is already running. */
 async function alreadyUp(cli: Cli, thrown: unknown, flags: ConfigFlags): Promise<CodedError | undefined> {
   if (!isErrorWithCode(thrown, 'store.in_use')) return undefined
-  const status = await cli.client.status().catch(() => undefined)
+  const status = await cli.client.status().catch(ignoreUnlessOutdated)
   const hint = Object.keys(flags).every((name) => NETWORK_FLAGS.has(name))
     ? `${formatPopuliCommand(cli, 'status')} shows its state, and ${formatPopuliCommand(cli, 'down')} stops it`
     : `it reads settings only when it starts, so stop it with ${formatPopuliCommand(cli, 'down')}, which ends its tasks, and repeat this command`
@@ -84,6 +84,10 @@ async function alreadyUp(cli: Cli, thrown: unknown, flags: ConfigFlags): Promise
       hint,
     })
   )
+}
+
+function ignoreUnlessOutdated(thrown: unknown): undefined {
+  if (isErrorWithCode(thrown, 'control.older_node')) throw thrown
 }
 
 interface Start {

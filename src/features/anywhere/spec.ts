@@ -44,7 +44,7 @@ export async function findTaskIdByName(
 ): Promise<TaskId | undefined> {
   if (isFullTaskId(typed)) return typed as TaskId
   try {
-    return (await control.as('node', ANYWHERE_CALLS).findTask({ typed, ends: false, use })).task.taskId
+    return (await control.as('node', ANYWHERE_CALLS).findTask({ typed, use })).task.taskId
   } catch (thrown) {
     if (toCodedError(thrown).code === 'task.ambiguous') throw thrown
     return /^[1-9]\d{0,15}$/.test(typed) ? (typed as TaskId) : undefined

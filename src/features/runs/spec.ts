@@ -4,12 +4,12 @@ import { z } from 'zod'
 import { inputDifferenceSchema, LIMITS } from '../../base/index.ts'
 import {
   absent,
-  changedRetrySchema,
   count,
   defineCall,
   list,
   NO_AUDIT,
   optional,
+  retryChangesSchema,
   runRequestSchema,
   taskIdField,
   taskSchema,
@@ -118,7 +118,7 @@ export const RUN_CALLS = {
     input: z.object({
       task: taskIdField,
       secretValues: runRequestSchema.shape.secretValues,
-      changes: optional(changedRetrySchema.shape.changes),
+      changes: optional(retryChangesSchema),
     }),
     output: taskSchema,
     isSlow: true,

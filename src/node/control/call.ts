@@ -60,6 +60,8 @@ export interface Call<Args extends readonly unknown[] = never, Result = unknown>
   readonly isSlow?: true | ((...asked: unknown[]) => boolean)
   /** The call looks for a task on other machines, as those with a task id may, and so can wait for a busy one. */
   readonly findsTask?: true
+  /** The call also goes to a node that is outdated (`upgrade-calls.ts`). */
+  readonly isForAnyVersion?: boolean
   readonly atWorker?: true
   readonly inHistory?: true
   readonly isLocal?: (...asked: unknown[]) => boolean

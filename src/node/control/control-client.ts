@@ -6,9 +6,18 @@
 import type { IncomingMessage, RequestOptions } from 'node:http'
 import { type Duplex, Readable } from 'node:stream'
 import { z } from 'zod'
-import { CodedError, checkLimit, countStreamedBytes, LIMITS, present, type TaskId } from '../../base/index.ts'
+import {
+  CodedError,
+  checkLimit,
+  countStreamedBytes,
+  isErrorWithCode,
+  LIMITS,
+  present,
+  type TaskId,
+} from '../../base/index.ts'
 import { readUpTo } from '../transport/bytes.ts'
 import { fromJson, toJson } from '../transport/json.ts'
+import { isNewerVersion, VERSION } from '../version.ts'
 import {
   BYTE_STREAM_INPUT,
   buildCallClient,
@@ -21,6 +30,7 @@ import {
 import { buildAgentHeader, buildTaskHeader } from './calling-task.ts'
 import { controlSocketPath, findControlSocket, systemErrorCode } from './control-socket.ts'
 import { decodeFrames, type Frame } from './run-frames.ts'
+import { UPGRADE_CALLS } from './upgrade-calls.ts'
 import type { RunEvent } from './views/task-view.ts'
 
 const ANSWER = 'answer of the node'
@@ -44,8 +54,8 @@ interface Outgoing {
 
 /**
  * A client for the node that uses `dataDir`. It connects at each call, so creating it never fails. Every call can throw CodedError
- * `store.absent`, `node.not_running`, `control.socket_unusable`, `control.interrupted`, `net.disconnected`, `operation.timeout`, or the
- * node's own error.
+ * `store.absent`, `node.not_running`, `control.socket_unusable`, `control.older_node`, `control.interrupted`, `net.disconnected`,
+ * `operation.timeout`, or the node's own error.
  * @param agent the name under which the audit log records the calls.
  */
 export function createControlClient<Of extends Calls>(
@@ -60,7 +70,16 @@ export function createControlClient<Of extends Calls>(
     silenceMsMax,
     agent,
   })
-  return buildCallClient(calls, (call, args) => caller.call(call, args))
+  return buildCallClient(calls, (call, args) => {
+    if (call.isForAnyVersion) return caller.call(call, args)
+    return caller.call(call, args, `/${VERSION}`).catch(async (thrown: unknown) => {
+      if (!isErrorWithCode(thrown, 'wire.unknown_type')) throw thrown
+      const { version } = (await caller.call(UPGRADE_CALLS.status, [])) as { version: string }
+      throw isNewerVersion(VERSION, version)
+        ? new CodedError('control.older_node', { version, installed: VERSION })
+        : thrown
+    })
+  })
 }
 
 /** Makes one call over a stream to another machine. It sets no timeout; that is up to the code that owns the stream. */
@@ -84,13 +103,13 @@ class Caller {
     this.channel = channel
   }
 
-  async call(call: Call, args: unknown[]): Promise<unknown> {
+  async call(call: Call, args: unknown[], prefix = ''): Promise<unknown> {
     const [method = '', route = ''] = call.route.split(' ')
     const input = call.input && args[takesTaskId(call) ? 1 : 0]
     const signal = call.answer === 'value' ? undefined : (args.at(-1) as AbortSignal)
     const outgoing = {
       method,
-      path: route.replace(':id', () => String(args[0])),
+      path: prefix + route.replace(':id', () => String(args[0])),
       signal,
       body: call.input === BYTE_STREAM_INPUT ? undefined : input,
       pieces: call.input === BYTE_STREAM_INPUT ? (input as Outgoing['pieces']) : undefined,

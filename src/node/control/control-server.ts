@@ -25,6 +25,7 @@ import { UNSUPPORTED_CODES } from '../../os/index.ts'
 import type { RoleChecker } from '../roles/role-checker.ts'
 import { readUpTo } from '../transport/bytes.ts'
 import { describeFirstIssue, toJson } from '../transport/json.ts'
+import { isNewerVersion, VERSION } from '../version.ts'
 import { BYTE_STREAM_INPUT, type Call } from './call.ts'
 import { readAgentHeader, readTaskHeader } from './calling-task.ts'
 import type { ControlDispatcher } from './control.ts'
@@ -40,6 +41,8 @@ import type { RunEvent } from './views/task-view.ts'
 /** The umask that gives the new socket mode 0600: read and write for its owner only. */
 const SOCKET_UMASK = 0o177
 
+/** The caller's version, with which a path may begin (`upgrade-calls.ts`). */
+const VERSION_PREFIX = /^\/(\d[^/]*)(.*)$/
 const TASK_PATH = /^(\/v1\/tasks\/)([^/]+)(.*)$/
 
 interface ControlServerInit {
@@ -118,10 +121,11 @@ export class ControlServer {
   }
 
   private async answer(request: IncomingMessage, response: ServerResponse, peer?: string): Promise<void> {
-    const { method = '', url = '' } = request
+    const { method = '' } = request
+    const [, version = VERSION, url = request.url ?? ''] = VERSION_PREFIX.exec(request.url ?? '') ?? []
     const [, tasks, id, rest] = TASK_PATH.exec(url) ?? []
     const call = this.control.find(`${method} ${id === undefined ? url : `${tasks}:id${rest}`}`)
-    if (call === undefined)
+    if (call === undefined || isNewerVersion(version, VERSION))
       throw new CodedError('wire.unknown_type', { what: 'control call', got: `${method} ${url}` })
     const refusal = this.init.rights.refusalHere(call.roles)
     if (refusal !== undefined) throw refusal

@@ -26,7 +26,6 @@ import { orderRequestSchema, orderSchema, ordersSchema } from './views/order-vie
 import { switchesSchema, switchRequestSchema } from './views/switch-view.ts'
 import {
   cancelOptionsSchema,
-  changedRetrySchema,
   type LogEvent,
   limitsRequestSchema,
   logEventSchema,
@@ -109,15 +108,6 @@ const TASK_CALLS = {
     isSlow: true,
     audit: (id) => ({ action: 'task.retry', subject: id }),
   }),
-  /** The same with other options. It has a route of its own, because an older node would ignore them. */
-  retryChanged: defineCall({
-    route: 'POST /v1/tasks/:id/retry-changed',
-    roles: SUBMITTING_ROLES,
-    input: changedRetrySchema,
-    output: taskSchema,
-    isSlow: true,
-    audit: (id) => ({ action: 'task.retry', subject: id }),
-  }),
   /** Cancels a task, and resolves once it has ended. */
   cancel: defineCall({
     route: 'POST /v1/tasks/:id/cancel',
@@ -138,7 +128,7 @@ const TASK_CALLS = {
       subject: id,
     }),
   }),
-  /** Changes the time limit of a task or the concurrency of an array. Not part of `steer`, whose new fields an older node would drop. */
+  /** Changes the time limit of a task or the concurrency of an array. */
   changeLimits: defineCall({
     route: 'POST /v1/tasks/:id/limits',
     roles: SUBMITTING_ROLES,
@@ -310,6 +300,12 @@ const MACHINE_CALLS = {
   /** Begins to stop the node, and returns at once. */
   stop: defineCall({
     route: 'POST /v1/stop',
+    roles: ALL,
+    audit: () => ({ action: 'node.stop', subject: '' }),
+  }),
+  /** As `stop`, but detached tasks go on for the next node. */
+  stopForRestart: defineCall({
+    route: 'POST /v1/stop-for-restart',
     roles: ALL,
     audit: () => ({ action: 'node.stop', subject: '' }),
   }),

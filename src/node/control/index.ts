@@ -26,6 +26,7 @@ export { controlSocketPath, findControlSocket, isSocketListening, systemErrorCod
 export { CORE_CALLS, type CoreClient } from './core-calls.ts'
 export { describeMissingGpuRemedy, listMeshProblems } from './mesh-problems.ts'
 export { buildCaution, buildProblem, buildProblemViews, buildWarning, type Problem } from './problem.ts'
+export { UPGRADE_CALLS } from './upgrade-calls.ts'
 export type { PeerAccessView } from './views/allow-view.ts'
 export { type EventQuery, type EventStreamItem, eventSchema, type NodeEvent } from './views/event-view.ts'
 export type { NodeVerdictView, PlacementExplanationView } from './views/explanation-view.ts'
@@ -94,7 +95,6 @@ export {
 } from './views/task-list-view.ts'
 export {
   type CancelOptions,
-  changedRetrySchema,
   type ExcludedPathView,
   type FileTransferProgress,
   type LimitsRequest,
@@ -106,6 +106,7 @@ export {
   type RetryRequest,
   type RunEvent,
   type RunRequest,
+  retryChangesSchema,
   runRequestSchema,
   type SteerRequest,
   secretNameSchema,

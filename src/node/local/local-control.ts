@@ -149,7 +149,7 @@ interface LocalControlInit extends ProblemSources {
   /** Reloads the configuration. Only its `remote` section takes effect while the node runs. */
   readonly readConfig: () => FullNodeConfig
   readonly guardian?: Pick<GuardianClient, 'hasScope' | 'outlivesNode'>
-  readonly stop: () => void
+  readonly stop: (isRestart: boolean) => void
 }
 
 export class CoreControlHandlers implements CoreHandlers {
@@ -191,11 +191,13 @@ export class CoreControlHandlers implements CoreHandlers {
         this.handedTasks().filter(({ endedUnixMs }) => endedUnixMs === undefined).length,
       runningHere: node.worker.running,
       ...countUnlistedTasks(node.submitter.unfinished(), [...node.worker.attemptTable.live]),
-      ...(guardian?.hasScope && {
-        endedByRestart: [...node.worker.attemptTable.live].flatMap(({ task: { record } }) =>
-          guardian.outlivesNode(executionIdOf(record)) ? [] : record.taskId,
-        ),
-      }),
+      // Under systemd, a restart ends all that is left in the service.
+      ...(guardian &&
+        (guardian.hasScope || process.env['INVOCATION_ID'] === undefined) && {
+          endedByRestart: [...node.worker.attemptTable.live].flatMap(({ task: { record } }) =>
+            guardian.outlivesNode(executionIdOf(record)) ? [] : record.taskId,
+          ),
+        }),
       remoteExecute: buildRemoteExecuteView(config),
       gpusWithheld: this.init.devices.withheld().map(buildWithheldGpuView),
       ...listClockSkews(node),
@@ -552,7 +554,8 @@ export class CoreControlHandlers implements CoreHandlers {
     await report({ type: 'result', task: buildTaskView(submission.task.record) })
   }
 
-  readonly stop = (): void => this.init.stop()
+  readonly stop = (): void => this.init.stop(false)
+  readonly stopForRestart = (): void => this.init.stop(true)
 
   async submit(given: RunRequest): Promise<TaskView> {
     const { hooks, submitter } = this.init.node
@@ -624,8 +627,6 @@ export class CoreControlHandlers implements CoreHandlers {
       ),
     }
   }
-
-  readonly retryChanged: CoreHandlers['retryChanged'] = (id, request) => this.retry(id, request)
 
   readonly retry = async (id: TaskId, request: RetryRequest): Promise<TaskView> => {
     const submission = this.submission(id)

@@ -13,9 +13,7 @@ export {
 } from './parsers.ts'
 export {
   entryAcceptsOption,
-  findUsedOptions,
   optionName,
-  requiredFeature,
   type TaskEntryPoint,
   type TaskOption,
   writeOptionField,

@@ -1,6 +1,5 @@
-/** The declaration of a task option. Flags, TOML keys, MCP arguments and version checks derive from it (ADR 0101). */
+/** The declaration of a task option. Flags, TOML keys and MCP arguments derive from it (ADR 0101). */
 
-import type { ProtocolFeature } from '../../base/index.ts'
 import type { ValueKind } from '../../base/values/index.ts'
 
 /** An entry point through which tasks are started. The Python package counts as `submit`, and `mesh.toml` as `schedule`. */
@@ -27,14 +26,6 @@ export interface TaskOption {
   /** The option includes `--files`. With `paths`, its values are paths in the folder, and the field has them relative to it. */
   readonly includesFiles?: true | 'paths'
   readonly isDroppedByRetry?: true
-  /** The minimum version that the local node must run to understand this option. */
-  readonly since?: '0.2' | '0.3' | '0.4' | '0.5' | '0.6' | '0.7'
-  /** The protocol feature that the leader, or a machine that takes over the task, must support. Without it the field would be dropped. */
-  readonly needs?: ProtocolFeature
-  /** If set, `since` and `needs` apply only to the values for which this returns true. */
-  isUsed?(value: unknown): boolean
-  /** The text that names this option in errors, such as `--fallback wait`. For options where `isUsed` matches only some values. */
-  readonly usedAs?: string
   /** Exposes the option as an argument of the MCP tools. Otherwise an agent's tasks get it only from the project file. */
   readonly tool?: { readonly type: 'text' | 'texts' | 'number'; readonly help: string }
 }
@@ -47,8 +38,6 @@ export const entryAcceptsOption = (
   { entries = DEFAULT_ENTRIES }: TaskOption,
 ): boolean => entries.includes(entry)
 
-export const requiredFeature = ({ needs }: TaskOption): string | undefined => needs
-
 export const readOptionField = (request: object, { field }: TaskOption): unknown =>
   field.split('.').reduce<unknown>((holder, key) => Object(holder)[key], request)
 
@@ -59,9 +48,3 @@ export function writeOptionField(request: object, { field }: TaskOption, value: 
     return holder[key]
   }, Object(request))
 }
-
-export const findUsedOptions = (table: readonly TaskOption[], request: object): readonly TaskOption[] =>
-  table.filter((option) => {
-    const value = readOptionField(request, option)
-    return value !== undefined && (option.isUsed?.(value) ?? true)
-  })

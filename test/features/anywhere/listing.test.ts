@@ -80,7 +80,10 @@ describe('the task that a person means', () => {
   ]
   const others = [task(555, 5, { name: 'train', submitter: ATTIC }), task(656, 7, { submitter: ATTIC })]
   const find = async (typed: string, ends = false) =>
-    Number((await findTask(createNameSources([...own, ...others]), { typed, ends })).task.taskId)
+    Number(
+      (await findTask(createNameSources([...own, ...others]), { typed, use: ends ? 'end' : 'read' })).task
+        .taskId,
+    )
 
   test.each([
     ['a whole id that begins another one', '4711', false, 4711],
@@ -105,7 +108,7 @@ test('a member on another machine is found by its whole id, however short that i
     task(4500, 1, { submitter: ATTIC }),
     task(4501, 2, { submitter: ATTIC, partOf: taskId('4500') }),
   ])
-  const find = async (typed: string) => (await findTask(sources, { typed, ends: false })).task.taskId
+  const find = async (typed: string) => (await findTask(sources, { typed, use: 'read' })).task.taskId
   expect([await find('4501'), await find('450')]).toEqual(['4501', '4500'])
 })
 
@@ -113,7 +116,7 @@ describe('a name that was also used on another machine', () => {
   const theirs = (id: number, more: Partial<TaskView> = {}) =>
     task(id, id, { name: 'train', submitter: ATTIC, ...unfinished, ...more })
   const end = (typed: string, tasks: readonly TaskView[]) =>
-    findTask(createNameSources(tasks), { typed, ends: true })
+    findTask(createNameSources(tasks), { typed, use: 'end' })
 
   test.each([
     ['at their own submitter', {}],

@@ -42,7 +42,7 @@ test('pipes and --json keep the whole id', async () => {
 })
 
 test('the short id is accepted, and an ambiguous one is refused with the candidates', async () => {
-  const find = (typed: string) => findTask(createNameSources(control.tasks()), { typed, ends: true })
+  const find = (typed: string) => findTask(createNameSources(control.tasks()), { typed, use: 'end' })
   expect((await find('12345678')).task.taskId).toBe(ARRAY)
   await expect(find('22222222')).rejects.toThrow(new RegExp(`(?=.*${TWINS[0]})(?=.*${TWINS[1]})`))
 })

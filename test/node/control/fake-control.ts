@@ -352,7 +352,11 @@ export class FakeControl implements NodeControl {
   })
 
   /** Its ids are short, so it answers like a node that knows only whole ids. */
-  findTask: NodeControl['findTask'] = () => notKnown('task-name')
+  findTask: NodeControl['findTask'] = ({ typed }) => ({
+    task: { ...DONE, taskId: taskId(typed) },
+    unasked: [],
+    self: DESK,
+  })
   artifact: NodeControl['artifact'] = () => notKnown('artifact')
   snapshot: NodeControl['snapshot'] = () => notKnown('snapshot')
   taskPath: NodeControl['taskPath'] = () => notKnown('path')
@@ -360,12 +364,12 @@ export class FakeControl implements NodeControl {
   restore: NodeControl['restore'] = () => notKnown('restore')
   values: NodeControl['values'] = () => notKnown('values')
   findMaker: NodeControl['findMaker'] = () => notKnown('findMaker')
-  variables: NodeControl['variables'] = () => notKnown('variables')
+  variables: NodeControl['variables'] = async () => ({ env: {}, secrets: {} })
   compareRuns: NodeControl['compareRuns'] = () => notKnown('compareRuns')
   listOtherVariables: NodeControl['listOtherVariables'] = () => notKnown('listOtherVariables')
   checkGpuBuilds: NodeControl['checkGpuBuilds'] = () => ({ notices: [] })
   awaitedDatasets: NodeControl['awaitedDatasets'] = () => ({ names: [], isFetching: false })
-  retryChanged: NodeControl['retryChanged'] = () => notKnown('retryChanged')
+  stopForRestart = () => notKnown('stopForRestart')
   repeatRun: NodeControl['repeatRun'] = () => notKnown('repeatRun')
   receipt: NodeControl['receipt'] = () => notKnown('receipt')
   replacedResults: NodeControl['replacedResults'] = async () => ({ paths: [] })

@@ -79,7 +79,7 @@ class History {
     const changes = { name, env: {}, cwd: undefined, timeoutMs: undefined, on: undefined, ...options }
     if (options?.after) this.typed.after.set(name, options.after)
     const made = await this.scene.type(`retry ${id} ${JSON.stringify(options) ?? ''}`, (client) =>
-      options ? client.retryChanged(id, { ...RETRY, changes }) : client.retry(id, RETRY),
+      client.retry(id, options ? { ...RETRY, changes } : RETRY),
     )
     return this.note(made)
   }

@@ -9,6 +9,7 @@ import { text } from 'node:stream/consumers'
 import { expect, inject, vi } from 'vitest'
 import { z } from 'zod'
 import { DemoNode, type Status, statusShape } from '../../../bootstrap/testbeds/demo-node.ts'
+import { createControlClient, UPGRADE_CALLS } from '../../../src/node/control/index.ts'
 import { untilTask } from '../../e2e/support/conditions.ts'
 import { PLAIN_LOGIN, taskShape } from '../../e2e/support/mesh.ts'
 
@@ -67,9 +68,17 @@ export class Machine extends DemoNode {
     await this.cli(['join', '-', '--node-id', nodeId], invite)
   }
 
-  override async up(): Promise<void> {
-    await super.up()
+  override async up(...flags: string[]): Promise<void> {
+    await super.up(...flags)
     this.facadeUrl = (await this.status()).facadeUrls[0] ?? ''
+  }
+
+  /** Also ends a node that `populi service restart` has started. */
+  override async end(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
+    await super.end(signal)
+    const client = createControlClient(this.dataDir, UPGRADE_CALLS)
+    const status = await client.status().catch(() => undefined)
+    if (status !== undefined && status.pid !== process.pid) process.kill(status.pid, signal)
   }
 
   override status(): Promise<Status> {

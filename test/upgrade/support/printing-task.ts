@@ -45,8 +45,12 @@ export class PrintingTask {
   }
 
   /** Lets the task end with exit code 3. */
+  letEnd(): Promise<void> {
+    return writeFile(`${this.record}.end`, '')
+  }
+
   async end(): Promise<void> {
-    await writeFile(`${this.record}.end`, '')
+    await this.letEnd()
     await vi.waitFor(
       async () => expect(await this.owner.task(this.id)).toMatchObject({ state: 'failed' }),
       PATIENT,

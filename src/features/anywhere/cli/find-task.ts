@@ -12,7 +12,7 @@ export async function findTask(cli: Cli, typed: string, use: TaskUse): Promise<N
   const isId = isFullTaskId(typed)
   // A script that reads a task by its id gets the bytes of that task and nothing else.
   if (typed === '' || (isId && use === 'read' && !isForPerson)) return undefined
-  const lookup = cli.clientOf(ANYWHERE_CALLS).findTask({ typed, ends: use === 'end', use })
+  const lookup = cli.clientOf(ANYWHERE_CALLS).findTask({ typed, use })
   // An id needs no lookup, except to learn where it was typed. The command itself reports a task that cannot be found.
   const found = await (isId ? lookup.catch(() => undefined) : lookup)
   if (found === undefined || (isId && found.task.taskId !== typed)) return undefined
@@ -21,10 +21,7 @@ export async function findTask(cli: Cli, typed: string, use: TaskUse): Promise<N
   const task = isCancelledMember ? await findCountingRun(cli, found.task) : found.task
   const lines = listOriginNotices({ ...found, task }).map(({ text }) => text)
   // A name says enough, unless a machine that was not asked may have a task that it would mean instead.
-  const isOwnUnfinished =
-    found.self !== undefined &&
-    originOfTask(task, found.self) === found.self &&
-    task.endedUnixMs === undefined
+  const isOwnUnfinished = originOfTask(task, found.self) === found.self && task.endedUnixMs === undefined
   const isInDoubt = unasked.length > 0 && !isOwnUnfinished
   if (isForPerson && !task.taskId.startsWith(typed) && (typed === 'last' || isInDoubt)) {
     const name = typed === 'last' ? ` (${nameOfTask(task)})` : ''

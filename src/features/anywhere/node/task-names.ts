@@ -39,7 +39,7 @@ type Found = Omit<FoundTask, 'self'>
 
 /** @throws CodedError `task.not_found`, `task.ambiguous` */
 export async function findTask(sources: NameSources, request: TaskLookupRequest): Promise<FoundTask> {
-  const { typed, ends, use = ends ? 'end' : 'read' } = request
+  const { typed, use } = request
   const byId = /^\d{1,16}$/.test(typed) ? await findById(sources, typed) : undefined
   const found = byId ?? (await (typed === 'last' ? findLast(sources, use) : findByName(sources, typed, use)))
   return { ...found, self: sources.self }

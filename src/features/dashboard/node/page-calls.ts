@@ -233,9 +233,7 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<DashboardApi[C
       ? await listUnretriedMembers(control, await control.task(taskId(id)))
       : undefined
     const changes = { cwd: undefined, env: {}, on: undefined, timeoutMs: undefined, members }
-    const again = await (members
-      ? control.retryChanged(taskId(id), { ...how, changes })
-      : control.retry(taskId(id), how))
+    const again = await control.retry(taskId(id), { ...how, changes: members && changes })
     return { taskId: again.taskId }
   },
   schedule: async (asked) => {

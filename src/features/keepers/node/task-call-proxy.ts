@@ -48,7 +48,7 @@ import type { KeeperOutputCache } from './output-cache.ts'
 
 const CALLS = { ...CORE_CALLS, results: FILES_CALLS.results }
 /** The calls whose responses must include the state of this machine's local folder. */
-const WITH_FOLDER = [CALLS.task, CALLS.wait, CALLS.retry, CALLS.retryChanged, CALLS.results]
+const WITH_FOLDER = [CALLS.task, CALLS.wait, CALLS.retry, CALLS.results]
 /** Whether the request is for the task's own output. That of earlier attempts, array members and ranks exists only on the keeper. */
 const isOwnLog = ({ attempt, members }: LogRequest): boolean => attempt === undefined && members !== true
 
@@ -114,7 +114,6 @@ export class KeeperTaskCallProxy {
         return synced(id, view)
       },
       retry: (id, request) => this.retry(id, entry, request),
-      retryChanged: (id, request) => this.retry(id, entry, request),
       results: async (id, request) => this.withResults(id, await this.forward(CALLS.results, id, request)),
       logs: (id, request, ...stream) => {
         if (id === entry.taskId && entry.output === 'copied' && isOwnLog(request))

@@ -9,7 +9,6 @@ import {
   type CommandMetadata,
   type CompletionSource,
   canPromptUser,
-  checkNodeSupportsRequest,
   confirmWithUser,
   EXIT_FAILED,
   exitCodeOfTask,
@@ -248,7 +247,6 @@ async function ask(
   request: ScheduleRequest,
   render: (schedule: ScheduleView) => string,
 ): Promise<ScheduleView> {
-  if ('settings' in request) await checkNodeSupportsRequest(cli, request.settings)
   const view = await cli.clientOf(SCHEDULE_CALLS).schedules(request)
   const schedule = present(view.schedules[0], 'the schedule in the answer')
   const { noLeaderSinceUnixMs, unheardBy } = view

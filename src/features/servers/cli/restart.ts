@@ -40,9 +40,7 @@ export function addRestart(cli: Cli, program: Command): void {
       const typed = await readRetryChanges(cli, command, taskId, options, argv)
       const secrets = await collectRetrySecrets(cli, taskId, options, undefined, typed)
       const request = { onlyFailed: false, replaces: true, ...secrets }
-      const made = await (typed.changes
-        ? cli.client.retryChanged(taskId, { ...request, changes: typed.changes })
-        : cli.client.retry(taskId, request))
+      const made = await cli.client.retry(taskId, { ...request, changes: typed.changes })
       const { sent, inside, isCopy } = made.folder ?? {}
       if (sent) await cli.notices.print(listUploadNotices(sent, inside))
       const started = await pollUntil(cli, made, START_MS_MAX, hasStarted)

@@ -21,14 +21,14 @@ export type GpuLiveMetricsView = z.infer<typeof nowSchema>
 export const gpuSchema = z.object({
   uuid: text,
   name: text,
-  /** `nvidia` or `amd`. Absent in the answers of older versions, which know only `nvidia`. */
+  /** `nvidia` or `amd`. */
   kind: text.optional(),
   /** The architecture of an AMD GPU, such as `gfx1030`. Absent if the kernel does not expose the GPU to ROCm. */
   architecture: text.optional(),
   memoryMib: count,
   /** The most memory that a task can be promised. Absent if the driver does not tell its own reserve. */
   usableMib: count.optional(),
-  /** An estimate that compares GPUs: an RTX 4090 has about 320. Absent for nodes before version 0.6. */
+  /** An estimate that compares GPUs: an RTX 4090 has about 320. */
   speed: count.optional(),
   /** True if the GPU draws, and its machine has a larger one. */
   isScreenCard: z.boolean().optional(),

@@ -29,9 +29,9 @@ export const taskQuerySchema = z.object({
   members: optional(z.enum(['folded', 'all'])),
   /** Only the members of this array or group. */
   partOf: optional(taskIdField),
-  /** Only tasks that repeat another. Nodes before version 0.6 ignore it. */
+  /** Only tasks that repeat another. */
   onlyRetries: optional(z.boolean()),
-  /** Only tasks that began more than once. Nodes before version 0.7 ignore it. */
+  /** Only tasks that began more than once. */
   onlyRestarted: optional(z.boolean()),
   /** Omits the kinds of task that people see only on request, such as connections, unless the query is a search. */
   onlyListed: optional(z.boolean()),
@@ -68,9 +68,7 @@ export const taskLookupRequestSchema = z.lazy(() =>
   z.object({
     /** The user's input: an id, an id prefix, a name, or `last`. */
     typed: searchText.min(1),
-    /** Stands for the use `end`, or else `read`. Versions before 0.7 know only this. */
-    ends: z.boolean(),
-    use: optional(z.enum(TASK_USES)),
+    use: z.enum(TASK_USES),
   }),
 )
 export type TaskLookupRequest = z.infer<typeof taskLookupRequestSchema>
@@ -80,7 +78,7 @@ export const foundTaskSchema = z.object({
   task: taskSchema,
   /** A task of the same name that was passed over. One of the two was typed on this machine. */
   other: optional(taskSchema),
-  /** The machine that answers. Absent before version 0.7. */
-  self: optional(nodeIdField),
+  /** The machine that answers. */
+  self: nodeIdField,
 })
 export type FoundTask = z.infer<typeof foundTaskSchema>

@@ -92,7 +92,7 @@ export const taskSchema = z.object({
   argv: list(text),
   /** The name that the user gave the task. */
   name: optional(text),
-  /** Such as `job`, `shell`, `server` or `connection` (docs/reference/tasks.md). Nodes before version 0.6 omit it. */
+  /** Such as `job`, `shell`, `server` or `connection` (docs/reference/tasks.md). */
   kind: optional(text),
   /** True if the task ends when the CLI command that started it exits. False for a detached task (`populi submit`). */
   attached: z.boolean(),
@@ -564,17 +564,8 @@ export type RunRequest = z.infer<typeof runRequestSchema> & {
   readonly submittedAfter?: RunRequest['after']
 }
 
-/** `replaces`: the task may be a server that has not ended, whose place the new task takes. */
-export const retryRequestSchema = z.object({
-  onlyFailed: z.boolean(),
-  replaces: optional(z.boolean()),
-  /** The task may be one that still waits, which the new one replaces. */
-  replacesWaiting: optional(z.boolean()),
-  secretValues,
-})
-
 /** The options that were typed for a retry. An absent field stays as it was. */
-const retryChangesSchema = runRequestSchema.omit({ secretValues: true, replaces: true }).extend({
+export const retryChangesSchema = runRequestSchema.omit({ secretValues: true, replaces: true }).extend({
   argv: optional(runRequestSchema.shape.argv),
   array: optional(arrayFieldsSchema.partial()),
   dropsEnvironment: optional(z.boolean()),
@@ -583,10 +574,16 @@ const retryChangesSchema = runRequestSchema.omit({ secretValues: true, replaces:
 })
 export type RetryChanges = z.infer<typeof retryChangesSchema>
 
-export const changedRetrySchema = retryRequestSchema.extend({ changes: retryChangesSchema })
-export type RetryRequest = z.infer<typeof retryRequestSchema> & {
-  readonly changes?: RetryChanges | undefined
-}
+/** `replaces`: the task may be a server that has not ended, whose place the new task takes. */
+export const retryRequestSchema = z.object({
+  onlyFailed: z.boolean(),
+  replaces: optional(z.boolean()),
+  /** The task may be one that still waits, which the new one replaces. */
+  replacesWaiting: optional(z.boolean()),
+  secretValues,
+  changes: optional(retryChangesSchema),
+})
+export type RetryRequest = z.infer<typeof retryRequestSchema>
 
 /** `force`: end the task without waiting for its worker to confirm. `interrupt`: send SIGINT first, and give the command time to save its work. */
 export const cancelOptionsSchema = z.object({

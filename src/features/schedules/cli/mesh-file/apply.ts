@@ -2,7 +2,7 @@
 
 import { CodedError, checkLimit, LIMITS, notice, present, quoteForShell } from '../../../../base/index.ts'
 import { formatDuration as duration } from '../../../../base/values/index.ts'
-import { type Cli, checkNodeSupportsRequest, warnAboutUnreplacedPaths } from '../../../../cli/index.ts'
+import { type Cli, warnAboutUnreplacedPaths } from '../../../../cli/index.ts'
 import { type Colour, printable, type TextColourizer } from '../../../../cli/render/index.ts'
 import type { Client } from '../../../../node/control/index.ts'
 import { SCHEDULE_CALLS, type SchedulePlanView, type SchedulesView, type ScheduleView } from '../../spec.ts'
@@ -28,7 +28,6 @@ export async function applySchedules(
   wanted: readonly DeclaredSchedule[],
   { yes = false, prune = false }: ApplyOptions,
 ): Promise<Applied> {
-  for (const { settings } of wanted) await checkNodeSupportsRequest(cli, settings)
   const changes = await changesFor(cli.clientOf(SCHEDULE_CALLS), wanted, prune)
   const schedules = changes.map(differenceOf)
   if (!cli.json)
