@@ -73,7 +73,7 @@ export const ERRORS = {
     'unknown {what} "{got}"',
     400,
     4,
-    'the sender may run a newer version of populi: update populi on this machine',
+    'the two programs may differ: `populi nodes` shows their versions',
   ),
   ...STORE_ERRORS,
   // net
@@ -164,18 +164,6 @@ export const ERRORS = {
     409,
     5,
     'send it again as a new request',
-  ),
-  'authority.feature_off': entry(
-    'the mesh cannot use "{feature}" yet, because these machines do not know it: {nodes}',
-    409,
-    4,
-    'update populi on these machines and start it again; if one of them will not come back, run `populi admin retire NODE`',
-  ),
-  'node.outdated': entry(
-    'populi {version} on {node} is too old for this mesh, which uses {features}: update populi on {node} and start it again',
-    409,
-    4,
-    'the node keeps its data and continues after the update; `populi nodes --wide` on another machine shows all versions',
   ),
   'lease.held': entry(
     '{holder} already holds lease {leaseId} for {scopeKey}',

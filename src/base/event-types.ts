@@ -1,5 +1,5 @@
 /**
- * Every kind and type of event. `docs/reference/events.md` is written from this table. A type never changes its meaning, and newer versions may
+ * Every kind and type of event. `docs/reference/events.md` is written from this table. A type never changes its meaning, and later versions may
  * add types.
  */
 

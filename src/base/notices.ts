@@ -139,8 +139,6 @@ export const NOTICES = {
     'container.user': "the command runs as {account}, not as the image's user {user}; {cause}",
     'container.setup_order':
       "the setup runs without the image's entry point; if that activates an environment, as for conda, put `{command}` before each command of the setup",
-    'queue.several':
-      '{keepers} each have a queue, and a node before version 0.6 takes or gives GPUs regardless of the priorities in the other; `populi queue ID --hold` keeps a task back',
     'schedule.percent':
       'cron turns \\% into %, and a schedule does not; if this line is from a crontab, write a plain %',
     'schedule.doubt': '{cause}',
@@ -162,7 +160,7 @@ export type NoticeCode = keyof typeof TEXTS
 
 type FieldsOf<Text> = Text extends `${string}{${infer Name}}${infer Rest}` ? Name | FieldsOf<Rest> : never
 
-/** `code` may be that of a newer version, and is empty for a warning of version 0.4. */
+/** `code` is empty for a stored warning that has none. */
 export interface Notice {
   readonly code: string
   readonly text: string
@@ -195,7 +193,7 @@ export const formatNoticeLines = (all: readonly Notice[]): string =>
 export const rankOf = ({ code }: Notice): number =>
   Object.hasOwn(NOTICES.missing, code) ? 0 : Object.hasOwn(NOTICES.detail, code) ? 2 : 1
 
-/** The released form of notices, with their codes beside it. */
+/** The form of notices in JSON, with their codes beside the texts. */
 interface Warnings {
   readonly warnings?: readonly string[] | undefined
   readonly warningCodes?: readonly string[] | undefined

@@ -17,7 +17,7 @@ export {
 } from './placement-task.ts'
 export { planQueue } from './plan-queue.ts'
 export { planTask, SOON_MS } from './plan-task.ts'
-export { describeForPreparation, readPreparationId } from './preparation-plan.ts'
+export { describeForPreparation } from './preparation-plan.ts'
 export { listOpenPreparations } from './preparations.ts'
 export type { PlacementFilter, Preparation, QueueEffect, QueuePlan, QueueView } from './state.ts'
 export { EMPTY_QUEUE } from './state.ts'

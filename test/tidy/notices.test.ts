@@ -66,7 +66,6 @@ const TESTED_BY: Partial<Record<NoticeCode, readonly [file: string, expected: st
   'environment.other_path': ['e2e/environments', 'a script names ~/x'],
   'environment.unsent_variables': ['projects/environments', 'lacks these variables'],
   'environment.old_node': ['upgrade/gpu-queue', 'needs an update for your Python environment'],
-  'queue.several': ['cli/notices', 'each have a queue'],
   'schedule.percent': ['features/schedules/commands', 'write a plain %'],
   'schedule.doubt': ['features/schedules/commands', 'a crontab needs both'],
   'secret.login_expires': ['e2e/hub-login', 'login expires in'],

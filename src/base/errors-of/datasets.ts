@@ -50,12 +50,6 @@ export const DATASET_ERRORS = {
     4,
     'run the preparation with `--with {name}` instead of `--dataset {name}` (and `--delete` if it deletes files), or submit this task again without `--after`',
   ),
-  'dataset.old_source': entry(
-    '{source} needs an update to be the source of a data set',
-    409,
-    4,
-    'install the newest populi there',
-  ),
   'dataset.not_named': entry(
     'no task for {node} has the data set {path}',
     403,

@@ -44,12 +44,6 @@ export const SECRET_ERRORS = {
     5,
     'keep this machine on until it reaches {node}, and `populi status` no longer says this',
   ),
-  'secret.keeper_outdated': entry(
-    '{node} has an older version of populi, so the tasks that it keeps still have the old value of the secret {name}',
-    409,
-    4,
-    'repeat those that wait with `populi cancel ID` and `populi retry ID`',
-  ),
   'secret.value_in_argument': entry(
     'the value of a secret cannot be an argument, because other accounts see those in the list of processes',
     400,

@@ -30,7 +30,7 @@ export const SSH_ERRORS = {
     '`sshd` on {name} cannot give its terminal to the group tty',
     503,
     1,
-    'type `sudo mount -o remount,gid=tty,mode=620 /dev/pts` on that machine; for a task with a mounted folder, update Populi Mesh there',
+    'type `sudo mount -o remount,gid=tty,mode=620 /dev/pts` on that machine',
   ),
   'ssh.config_not_written': entry(
     'cannot write to {path}: {reason}',

@@ -39,12 +39,6 @@ export const TASK_ERRORS = {
     4,
     '`populi task {taskId}` shows its state and its command, which `populi submit` runs as a new task',
   ),
-  'task.elsewhere': entry(
-    'task {taskId} was submitted on {node}, whose version of populi cancels tasks only for its own user',
-    409,
-    4,
-    'use `populi cancel {taskId}` on {node}, or update populi there',
-  ),
   'task.not_running': entry(
     'task {taskId} does not run now; its state is {state}',
     409,
@@ -82,7 +76,7 @@ export const TASK_ERRORS = {
     '`populi retry {taskId}` repeats it when it has ended',
   ),
   'task.old_server': entry(
-    'the data of task {taskId} cannot stay in place, because a guest or a node before version 0.5 has started it',
+    'the data of task {taskId} cannot stay in place, because a guest or an early version of populi has started it',
     409,
     4,
     '`populi cancel {taskId}` and `populi retry {taskId}` carry its files over, but not the volumes of an image',
@@ -97,7 +91,7 @@ export const TASK_ERRORS = {
     'the names of servers in {path} cannot be read: {reason}',
     500,
     6,
-    'repair or delete the file; without it, a server that was renamed or started by version 0.5 may begin with new data',
+    'repair or delete the file; without it, a server whose data has another name may begin with new data',
   ),
   'task.restart_needs_node': entry(
     '`--restart always` needs `--on`, because the folder and volumes of the task stay on one machine',
@@ -224,12 +218,6 @@ export const TASK_ERRORS = {
     409,
     4,
     'run `populi queue {first} --priority {lower}`, and repeat the command',
-  ),
-  'task.queue_outdated': entry(
-    'the queue of task {taskId} cannot be changed, because this node or the keeper of the task is too old for that',
-    409,
-    4,
-    '`populi nodes` shows the versions; update that machine and restart its node',
   ),
   'task.too_many': entry(
     '{node} has {count} unfinished tasks, and the limit is {max}',

@@ -12,7 +12,6 @@ export {
   joinBodyPieces,
   listBodyPieces,
   MODEL_API_PATHS,
-  type ModelApiPath,
   type ModelCall,
   type ModelResponseSink,
   normalizeModelName,

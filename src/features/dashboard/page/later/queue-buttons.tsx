@@ -16,7 +16,7 @@ export function QueueButtons({
   scene: DashboardContext
 }): VNode | null {
   const { taskId, name, priority, isHeld, preempts, partOf, source } = task
-  // A task has no priority once it has left the queue, or if its keeper is too old to change it.
+  // A task has no priority once it has left the queue.
   if (!scene.may.stop || priority === undefined || (partOf ?? source) !== undefined) return null
   const button = (
     label: string,
