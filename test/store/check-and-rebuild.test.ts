@@ -102,7 +102,7 @@ describe('a check', () => {
 
   test('of 400 stores with two flipped bytes each names every damage for which opening refuses', async () => {
     const random = new Random(8)
-    const names = [...files.keys()].filter((name) => name !== 'db.mark')
+    const names = [...files.keys()].filter((name) => name.startsWith('db/'))
     for (let round = 0; round < 400; round += 1) {
       const damaged = copyOf(files)
       for (let hit = 0; hit < 2; hit += 1) {
@@ -221,6 +221,6 @@ describe('a rebuild', () => {
     await expect(rebuildForRejoin(database)).rejects.toMatchObject({ code: 'store.in_use' })
     await stores.meta.put('incarnation', bytes('1'))
     await stores.close()
-    expect(await readdir(work)).toEqual(['db', 'db.mark'])
+    expect(await readdir(work)).toEqual(['db', 'db.format', 'db.mark'])
   })
 })

@@ -131,7 +131,7 @@ describe('the newest log file', () => {
 
 test('any other file of the database is cut short, missing or unreadable: the store is refused and the file is named', async () => {
   for (const [name, data] of files) {
-    if (name === 'db.mark') continue
+    if (!name.startsWith('db/')) continue
     const named = new RegExp(name.replace('db/', ''))
     if (name !== newestLog) {
       await writeFile(join(work, name), data.subarray(0, -1))
@@ -145,6 +145,13 @@ test('any other file of the database is cut short, missing or unreadable: the st
     await writeFile(join(work, name), data)
   }
   expect(await reading(work)).toBe(heldAfter(0))
+})
+
+test('a damaged format file is written again, because the database has the number too', async () => {
+  const path = join(work, 'db.format')
+  await writeFile(path, '')
+  expect(await reading(work)).toBe(heldAfter(0))
+  expect(await readFile(path)).toEqual(files.get('db.format'))
 })
 
 describe('the high-water mark', () => {

@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest'
 import { z } from 'zod'
-import { encode } from '../../src/base/index.ts'
 import { decodeRecord, encodeRecord } from '../../src/task/record-codec.ts'
 
 const schema = z.object({ name: z.string(), count: z.number().optional() })
@@ -13,15 +12,11 @@ describe('records of the journals', () => {
     })
   })
 
-  it('of an older journal can be read as well', () => {
-    expect(read(encode({ name: 'a', count: 1 }))).toEqual({ name: 'a', count: 1 })
-  })
-
   it.each([
     ['text that ends too soon', encodeRecord({ name: 'a' }).slice(0, -1), 'not JSON'],
     ['bytes that are no text', Uint8Array.of(0x7b, 0xff), 'not JSON'],
     ['a record of another shape', encodeRecord({ name: 1 }), 'name'],
-    ['nothing', new Uint8Array(), 'not CBOR'],
+    ['nothing', new Uint8Array(), 'not JSON'],
   ])('%s is refused, with what is wrong', (_, bytes, reason) => {
     expect(() => read(bytes)).toThrow(expect.objectContaining({ code: 'wire.malformed' }))
     expect(() => read(bytes)).toThrow(reason)

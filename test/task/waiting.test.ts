@@ -1,13 +1,12 @@
 import { describe, expect, it } from 'vitest'
-import { encode, type NodeId, unixMs } from '../../src/base/index.ts'
-import { decodeTaskRecord, type SubmitterEvent, type TaskRecord } from '../../src/task/index.ts'
+import { type NodeId, unixMs } from '../../src/base/index.ts'
+import type { SubmitterEvent, TaskRecord } from '../../src/task/index.ts'
 import {
   endedBy,
   granted,
   HOME,
   L1,
   L2,
-  newRecord,
   OTHER,
   refusal,
   restarted,
@@ -86,12 +85,6 @@ describe('a task that no node has room for', () => {
     script.do(wait('gpu_leased'))
     expect(script.task.record.refusedBy).toEqual([])
   })
-})
-
-it('a record of a version without resources can be read, and asks for none', () => {
-  const { demand, ...older } = newRecord(GPU)
-  expect(demand).toEqual(GPU.demand)
-  expect(decodeTaskRecord(encode(older)).demand).toEqual({})
 })
 
 describe('a task that asks for resources', () => {

@@ -17,6 +17,9 @@ it('a signed schedule has the options that it kept in `extra`', () => {
   const json = JSON.stringify({
     argv: ['true'],
     env: {},
+    cwd: null,
+    on: null,
+    timeoutMs: null,
     cron: '@daily',
     zone: 'UTC',
     lateMs: 0,

@@ -22,7 +22,7 @@ const HEX = '0aF1'.repeat(16)
 describe('variables of the older populi', () => {
   test('that are not set leave their defaults', () => {
     const numbers = { bodyBytesMax: 524_288, staleAfterMs: 0, messagesMax: 50_000, workAgent: 2 }
-    expect(load()).toEqual({ legacy: true, join: true, signatureKeys: [], ...numbers })
+    expect(load()).toEqual({ legacy: true, join: true, otherAccounts: false, signatureKeys: [], ...numbers })
   })
 
   test.each([

@@ -64,7 +64,7 @@ describe('an account without access', () => {
       'db.mark',
       'identity.key',
       'identity.cbor',
-      'scope-root.key',
+      'db.format',
       'populi.toml',
     ],
     ...[
