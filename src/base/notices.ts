@@ -60,8 +60,6 @@ export const NOTICES = {
       'the command lacks these variables of your conda environment: {names}; `--env {first}` passes one',
     'environment.unread_indexes':
       '{path} cannot be read for its package indexes, so a worker does not know them: {cause}',
-    'environment.old_node':
-      '{node} needs an update for your Python environment, so the command has the packages of its worker',
     'environment.no_card':
       '{framework} has no build for the cards and drivers that this task can get, so it cannot use its GPU; {fix}',
     'environment.pixi_platforms':
@@ -104,7 +102,6 @@ export const NOTICES = {
     'files.not_deleted': '{what}, but {cause}',
     'files.decomposed':
       'Linux does not find these names as people type them, because they are stored in the Unicode form NFD; rename them, or use a pattern: {paths}',
-    'files.old_node': '{node} needs an update{effect}',
     'dataset.old_copy':
       '{source} is out of reach, so the command gets the data set {name} as it was {age} ago',
     'task.typed_elsewhere': 'task {task} ({name}) was typed on {node}',

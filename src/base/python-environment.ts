@@ -84,7 +84,7 @@ export const pythonEnvironmentSchema = z.object({
   ),
   /** In the user's order. They have no login, and the node replaces what may be a token with a variable. */
   indexes: optional(z.array(indexSchema).max(LIMITS.environmentIndexesMax)),
-  /** Those that uv in the command has from variables and settings outside the project. Workers before version 0.7 ignore them. */
+  /** Those that uv in the command has from variables and settings outside the project. */
   uvIndexes: optional(z.array(indexSchema).max(LIMITS.environmentIndexesMax)),
   /** The folders of `--find-links` on the machine where the task was typed. */
   linkFolders: optional(z.array(path).max(LIMITS.environmentIndexesMax)),

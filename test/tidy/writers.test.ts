@@ -24,6 +24,7 @@ const UNSYNCED: Readonly<Record<string, string>> = {
   'src/features/files/node/same-path/mounts.ts': 'each attempt writes its files again',
   'src/features/files/node/same-path/outside-files.ts': 'the collection that follows syncs the results',
   'src/features/files/node/same-path/path-watch.ts': 'each attempt writes its files again',
+  'src/features/migrations/node/files/store.ts': 'the barrier of the store syncs the content',
   'src/features/overview/cli/recap.ts': 'without its list, status describes a failure again',
   'src/node/control/control-socket.ts': 'each start makes the link again',
   'src/node/data-dir/folder-access.ts': 'the probe is deleted at once',

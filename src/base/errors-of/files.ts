@@ -73,7 +73,7 @@ export const FILE_TRANSFER_ERRORS = {
     'this machine has no record of the files that task {taskId} was submitted with',
     404,
     3,
-    'only the machine where a task with a folder was typed has it, from version 0.5 on; `populi task {taskId}` shows its commit',
+    'only the machine where a task with a folder was typed has it; `populi task {taskId}` shows its commit',
   ),
   'files.inputs_gone': entry(
     'these inputs of task {taskId} are no longer stored, and have changed in the folder: {paths}',

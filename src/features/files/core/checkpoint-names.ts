@@ -1,7 +1,7 @@
 /** Classifies the files in a checkpoint folder by their paths. Paths are relative to that folder. */
 import { nameOf } from './entry.ts'
 
-/** A worker sends incomplete checkpoints in this folder of the results, so that receivers of every version keep their complete ones. */
+/** A worker sends incomplete checkpoints in this folder of the results, so that the receiver keeps its complete ones. */
 export const INCOMPLETE_FOLDER_NAME = 'incomplete-checkpoints.from-populi'
 /** The submitter adds the save that an unproven one has replaced here. */
 export const EARLIER_FOLDER = `${INCOMPLETE_FOLDER_NAME}/earlier.from-populi`

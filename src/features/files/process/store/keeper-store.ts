@@ -18,7 +18,8 @@ import { fileEntry, sizeOf } from '../walk.ts'
 import { linkOrCopy } from './content-store.ts'
 import type { FolderSnapshotStore } from './store.ts'
 
-export interface KeeperUpload {
+interface KeeperUpload {
+  readonly task: string
   readonly copy: string
   readonly name: string
   readonly from: TransferSource
@@ -29,7 +30,7 @@ export interface KeeperUpload {
 /** Fetches a task's snapshot from its owner, reusing stored content of the same paths. @returns the local stand-in for the owner's folder. */
 export async function receiveSnapshot(
   store: FolderSnapshotStore,
-  { task, copy, name, from, wanted }: KeeperUpload & { readonly task: string },
+  { task, copy, name, from, wanted }: KeeperUpload,
   running: FilesOperationContext,
 ): Promise<{ folder: string }> {
   const { content, log } = store

@@ -65,10 +65,8 @@ interface CopyOrder extends CopyRequest {
 }
 
 /** Hooks for copying into a target that has local changes. */
-export interface CopyMergeHooks {
+interface CopyMergeHooks {
   begin(entries: readonly Entry[], about: SourceTreeInfo['about']): void
-  /** Returns true to skip this entry and leave the target path untouched. */
-  leaves(entry: Entry, here: Stats | undefined): boolean
   /** Called just before an entry is moved into the target. @param isSame whether the existing file already has the same content. */
   beforePut(entry: Entry, isSame: boolean): void
 }
@@ -235,7 +233,6 @@ class Copy {
     for (const [index, entry] of placed.entries.entries()) {
       const location = this.at(entry)
       const here = this.isNew ? undefined : statIfExists(location)
-      if (this.merge?.leaves?.(entry, here) === true) continue
       if (entry.kind === 'file' && here?.isSymbolicLink() === true) this.requireCopiedLink(entry)
       if (entry.kind === 'folder' && here !== undefined) requireFolder(location, here)
       else if (
