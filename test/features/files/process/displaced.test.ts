@@ -377,3 +377,18 @@ test('F14: an inode of 64 bits fits into a manifest, and still identifies its fi
   const [entry] = decodeManifest(encodeManifest([fileEntry(stats, 'a', 0)]))
   expect(entry?.kind === 'file' && haveSameStamps(entry, stats)).toBe(true)
 })
+
+test('a version that ended first and arrives last is saved under the id of its task, not of its lease', async () => {
+  const mesh = new Household()
+  const first = await mesh.begin('attic', await mesh.submit())
+  const second = await mesh.begin('attic', await mesh.submit())
+  write(first.folder, { model: 'first' })
+  await mesh.end(first)
+  const endedMs = statSync(join(mesh.root, 'attic/held/1/tree/model')).ctimeMs
+  do write(second.folder, { model: 'second' })
+  while (statSync(join(second.folder, 'model')).ctimeMs <= endedMs)
+  await mesh.end(second)
+  await mesh.fetch(second)
+  const { collided } = await mesh.fetch(first, { label: 'attic-4711' })
+  expect(collided).toEqual([join(mesh.root, 'desk/displaced/1/model.from-attic-1')])
+})

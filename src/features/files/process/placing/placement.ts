@@ -117,8 +117,8 @@ class Placement {
     this.facts = new HomeFacts(request)
     this.outside = request.outside ?? new OutsideList()
     this.renamed = findRenames(request.entries, request.sent.values())
-    const task = request.history?.source.task ?? '0'
-    this.mover = new ResultMover({ ...request, task, renamed: this.renamed }, this.facts, moves)
+    const { task = '0', node } = request.history?.source ?? {}
+    this.mover = new ResultMover({ ...request, task, node, renamed: this.renamed }, this.facts, moves)
   }
 
   run(): Receipt {

@@ -43,6 +43,7 @@ interface Init {
   readonly staging: string
   readonly label: string
   readonly task: string
+  readonly node: string | undefined
   /** The results that have already inherited from the file that they were renamed from. */
   readonly renamed: ReadonlyMap<string, string>
   /** Moves a displaced file out of the tree. Without it, or if it returns no location, the file stays beside the result. */
@@ -161,8 +162,9 @@ export class ResultMover {
       if (action === 'equal' || action === 'skip') return { ...judged, notices, as: path }
       if (action === 'append' && here && !this.append(result, path, here)) continue
       if (action === 'append') return { ...judged, notices, as: path }
-      // All results from a keeper have one label, and `--restore` must not give two of them one name.
-      const label = this.init.label === KEEPER_CONFLICT_LABEL ? `task-${this.init.task}` : undefined
+      // As in `labelOf`, the name has the task: the dashboard finds a task's version by it, and `--restore` must not give two results one name.
+      const node = this.init.label === KEEPER_CONFLICT_LABEL ? undefined : this.init.node
+      const label = `${node || 'task'}-${this.init.task}`
       const saved = action === 'save' && this.init.saveOutside?.(this.besideName(path, 1, label), result)
       if (saved) return { ...judged, as: path, saved }
       result = this.bringNear(result, path)
