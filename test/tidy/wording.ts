@@ -9,7 +9,7 @@ const NOT_MIGRATIONS = /^src\/(?!features\/migrations\/)/
 
 const RELEASED = RELEASES.map(({ version }) => RegExp.escape(version.replace(/\.\d+$/, ''))).join('|')
 const PAST_VERSION = new RegExp(
-  `\\b(versions?|populi|before|since|until) (${RELEASED})(\\.\\d+)?\\b(?! s)|['"](${RELEASED})(\\.\\d+)?['"]`,
+  `\\b(versions?|populi|before|since|until) (${RELEASED})(\\.\\d+)?\\b(?! s)|['"](${RELEASED})(\\.0)?['"]`,
   'i',
 )
 

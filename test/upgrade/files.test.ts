@@ -2,6 +2,7 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { freePorts } from '../../bootstrap/bench/contestant.ts'
 import { formMesh } from '../../bootstrap/testbeds/form-mesh.ts'
 import { RELEASES } from '../../bootstrap/testbeds/released/releases.ts'
 import { untilTask } from '../e2e/support/conditions.ts'
@@ -17,7 +18,8 @@ describe.each(RELEASES.filter(({ version }) => version.startsWith('0.2.')))('ver
 
   beforeAll(async () => {
     released = await ReleasedMachines.of(release)
-    desk = released.add('desk')
+    const [port] = await freePorts(1)
+    desk = released.add('desk', released.program, port)
     attic = released.add('attic')
     await formMesh(desk, [attic], () => undefined)
   }, STEP_MS)

@@ -31,7 +31,7 @@ function attempt(
   } as FilesStepParts['files']
   const [made] = listFilesSteps({ files, logger: silentLogger, ...parts(asked) }, {
     purpose: 'attempt',
-    record: { resources: { live: 'log' } },
+    record: { resources: { live: ['log'] } },
     command: COMMAND,
     endGuestCommands: async () => undefined,
   } as unknown as StepInit)

@@ -37,8 +37,13 @@ function makeOld(path: string, ms: number): void {
   utimesSync(join(folder, path), at, at)
 }
 
+function writeRecord(id: string, ...holders: string[]): void {
+  const phase = holders.length > 0 ? 'in_use' : 'free'
+  write(`workspaces/${id}/.populi/state`, JSON.stringify({ name: 'thesis', phase, holders }))
+}
+
 function writeCopy(id: string): void {
-  write(`workspaces/${id}/.populi/name`, 'thesis')
+  writeRecord(id)
   write(`workspaces/${id}/thesis/notes.md`)
 }
 
@@ -54,12 +59,11 @@ const NOTHING = {
 
 it('lists copies and results with their sizes', async () => {
   write('workspaces/desk-1/thesis/a/notes.md', 'x'.repeat(10_000))
-  write('workspaces/desk-1/.populi/name', 'thesis')
-  write('workspaces/desk-1/.populi/execution', '4711-3-key')
+  writeRecord('desk-1', '4711-3-key')
   write('held/4712-4-key/manifest')
   write('held/4712-4-key/tree/model.pt')
   const { copies, results, disk, roomBytes } = await kept.list({})
-  expect(copies).toMatchObject([{ id: 'desk-1', name: 'thesis', files: 3, isTaken: true }])
+  expect(copies).toMatchObject([{ id: 'desk-1', name: 'thesis', files: 2, isTaken: true }])
   expect(copies[0]?.bytes).toBeGreaterThanOrEqual(10_000)
   expect(results).toMatchObject([{ execution: '4712-4-key', files: 1 }])
   expect(results[0]?.leftMs).toBe(LIMITS.resultsKeptMs)
@@ -102,7 +106,7 @@ it('deletes results that nobody has fetched in time, and not the others', async 
 
 it('makes room by the copy that has been unused longest, but not while a command runs in it', async () => {
   for (const id of ['taken', 'half', 'old', 'new']) writeCopy(id)
-  for (const id of ['taken', 'lost']) write(`workspaces/${id}/.populi/execution`, id)
+  for (const id of ['taken', 'lost']) writeRecord(id, id)
   for (const id of ['half', 'old', 'new']) write(`workspaces/${id}/.populi/placed`)
   makeOld('workspaces/old/.populi', 10_000)
   for (const id of ['taken', 'half']) makeOld(`workspaces/${id}/.populi`, 20_000)
