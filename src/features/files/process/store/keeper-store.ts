@@ -18,7 +18,7 @@ import { fileEntry, sizeOf } from '../walk.ts'
 import { linkOrCopy } from './content-store.ts'
 import type { FolderSnapshotStore } from './store.ts'
 
-interface KeeperUpload {
+type KeeperUpload = {
   readonly task: string
   readonly copy: string
   readonly name: string
