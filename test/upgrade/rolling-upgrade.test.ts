@@ -57,7 +57,7 @@ it.for(isShortRun() ? ORDERS.slice(0, 2) : ORDERS)(
     const cores = (await desk.json(coresShape, ['nodes'])).find(
       ({ nodeId }) => nodeId === 'worker',
     )?.givenCores
-    const allCores = ['--cpus', `${cores}`]
+    const allCores = ['--cores', `${cores}`]
     const short = await submit('short', [], `until [ -e ${gate('short')} ]; do sleep 0.2; done`)
     await untilTask(keeper, short, { state: 'running' })
     const step = `echo "step $((++i))" | tee -a ${steps}; sleep 0.2`

@@ -194,7 +194,7 @@ async function announce(cli: Cli, ready: StatusView): Promise<void> {
       ['listen', ready.peerAddresses.join(' ')],
       ['http', ready.facadeUrls.join(' ')],
       ['remote', describeRemoteExecution(ready)],
-      ...(ready.warnings ?? []).map((warning) => ['warning', warning, 'red'] as const),
+      ...ready.warnings.map((warning) => ['warning', warning, 'red'] as const),
     ],
     cli.display,
   )

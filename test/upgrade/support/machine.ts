@@ -2,10 +2,6 @@
  * A machine on which another version of the program can be installed. Its data directory stays. The machine uses the commands of the
  * version that is installed, as its user would.
  */
-import { once } from 'node:events'
-import { type AddressInfo, connect, createServer } from 'node:net'
-import { createInterface } from 'node:readline'
-import { text } from 'node:stream/consumers'
 import { expect, inject, vi } from 'vitest'
 import { z } from 'zod'
 import { DemoNode, type Status, statusShape } from '../../../bootstrap/testbeds/demo-node.ts'
@@ -22,7 +18,6 @@ const LEASE_TTL_MS = '15000'
 const inviteShape = z.looseObject({ invite: z.string() })
 const nodesShape = z.array(z.looseObject({ nodeId: z.string(), peerId: z.string() }))
 const tasksShape = z.array(z.looseObject({ taskId: z.string(), endedUnixMs: z.number().nullish() }))
-const forwardShape = z.looseObject({ localPort: z.number() })
 const runShape = z.looseObject({
   base64: z.string().nullish(),
   task: z.looseObject({ state: z.string() }).nullish(),
@@ -150,29 +145,5 @@ export class Machine extends DemoNode {
   /** Checks that a task is in the queue and never ran. After a restart it is `placing` until the connections have settled. */
   async expectWaits(id: string): Promise<void> {
     await untilTask(this, id, { state: 'queued', starts: 0 })
-  }
-
-  /** Checks that `populi forward` brings a port of `from` to this machine. */
-  async expectForwards(from: Machine): Promise<void> {
-    const server = createServer((socket) => socket.end('forwarded')).listen(0, '127.0.0.1')
-    await once(server, 'listening')
-    const child = this.start(['forward', from.name, `0:${(server.address() as AddressInfo).port}`, '--json'])
-    const closed = once(child, 'close')
-    try {
-      const { value = '{}' } = await createInterface({ input: child.stdout })[Symbol.asyncIterator]().next()
-      expect(JSON.parse(value)).toMatchObject({ type: 'open' })
-      const { localPort } = forwardShape.parse(JSON.parse(value))
-      expect(await text(connect(localPort, '127.0.0.1'))).toBe('forwarded')
-    } finally {
-      child.kill()
-      server.close()
-      await closed
-    }
-  }
-
-  /** Checks that `on` refuses a command of this machine because `on` is in maintenance. */
-  async expectMaintenance(on: Machine): Promise<void> {
-    const { task } = await this.ran(['--on', on.name, '--fallback', 'none', '--no-wait'], ['true'])
-    expect(task).toMatchObject({ state: 'failed', reason: 'maintenance' })
   }
 }

@@ -1,16 +1,12 @@
 /** A detached task that prints lines until it is told to end. It also writes them to a file, with which its logs can be compared. */
 import { readFile, writeFile } from 'node:fs/promises'
 import { expect, vi } from 'vitest'
-import { z } from 'zod'
 import { type Machine, PATIENT } from './machine.ts'
-
-const leasesShape = z.array(z.looseObject({ scopeKey: z.string(), renewals: z.number() }))
 
 export class PrintingTask {
   readonly id: string
   private readonly owner: Machine
   private readonly record: string
-  private renewals = 0
 
   private constructor(owner: Machine, id: string, record: string) {
     this.owner = owner
@@ -31,17 +27,6 @@ export class PrintingTask {
       async () => expect(await this.owner.task(this.id)).toMatchObject({ state: 'running', node: name }),
       PATIENT,
     )
-  }
-
-  /** Checks that the lease has been renewed since the last call, and that every machine knows it. */
-  async expectRenewal(machines: readonly Machine[]): Promise<void> {
-    const before = this.renewals
-    for (const machine of machines)
-      await vi.waitFor(async () => {
-        const leases = await machine.json(leasesShape, ['leases'])
-        this.renewals = leases.find(({ scopeKey }) => scopeKey === `task:${this.id}`)?.renewals ?? 0
-        expect(this.renewals).toBeGreaterThan(before)
-      }, PATIENT)
   }
 
   /** Lets the task end with exit code 3. */

@@ -34,7 +34,7 @@ export function assembleOverview(known: Known): OverviewView {
     machines,
     ...tasksOf(known),
     forecast,
-    banners: status.problems ?? [],
+    banners: status.problems,
   }
 }
 
