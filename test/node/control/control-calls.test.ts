@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { controlClient } from '../../../bootstrap/testbeds/control-client.ts'
 import { CodedError, InvariantError, LIMITS, taskId } from '../../../src/base/index.ts'
+import { VERSION } from '../../../src/node/version.ts'
 import {
   abortOf,
   DETAIL,
@@ -248,3 +249,14 @@ function rawAnswer(dataDir: string, bytes: string): Promise<string> {
     socket.write(bytes, 'latin1')
   })
 }
+
+test.each([
+  ['/1000.0.0', false],
+  [`/${VERSION}`, true],
+  ['/0.0.9', true],
+  ['', true],
+])('a call whose path begins with "%s" is carried out: %s', async (prefix, isServed) => {
+  const { dataDir, control } = await started()
+  const answer = await rawAnswer(dataDir, `POST ${prefix}/v1/stop HTTP/1.1\r\nhost: x\r\n\r\n`)
+  expect([control.stops, answer.includes('wire.unknown_type')]).toEqual([Number(isServed), !isServed])
+})
