@@ -179,7 +179,7 @@ export const datasetStatesSchema = z
   .max(LIMITS.taskDatasetsMax)
 type DatasetState = z.output<typeof datasetStatesSchema>[number]
 
-/** The states that hold for all members, ranks and attempts of a task (ADR 0129). A task of version 0.6 lacks the optional fields. */
+/** The states that hold for all members, ranks and attempts of a task (ADR 0129). */
 export const fixedDatasetsSchema = z
   .array(
     datasetStatesSchema.element.extend({
@@ -194,7 +194,7 @@ export const fixedDatasetsSchema = z
   .max(LIMITS.taskDatasetsMax)
 export type FixedDataset = z.output<typeof fixedDatasetsSchema>[number]
 
-/** A state of version 0.6 is the part of today's before the dash. */
+/** A stored state may lack the part after the dash, which only the source could add. */
 export const isSameDatasetState = (one: string, other: string): boolean =>
   one === other || one.startsWith(`${other}-`) || other.startsWith(`${one}-`)
 
