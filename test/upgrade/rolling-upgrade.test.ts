@@ -65,7 +65,8 @@ it.for(isShortRun() ? ORDERS.slice(0, 2) : ORDERS)(
     await untilTask(keeper, training, { state: 'running' })
     const queue = [await submit('first', allCores), await submit('second', allCores)]
     for (const id of queue) await keeper.expectWaits(id)
-    for (const id of queue) await untilTask(laptop, id, { needsThisNode: null })
+    for (const id of queue)
+      await expect.poll(() => laptop.cli(['task', id, '--json']), PATIENT).not.toMatch(/"needsThisNode":"/)
 
     // Unless you sit at the laptop, it is off until its turn, and a result waits for it.
     const isLaptopOff = inOrder.at(-1) !== laptop
@@ -106,7 +107,7 @@ async function upgrade(machine: Machine, seat: Machine): Promise<void> {
   if (machine === seat) await seat.cli(restart)
   else {
     const there = [process.execPath, TODAY, '--data-dir', machine.dataDir, ...restart]
-    const said = await seat.cli(['run', '--tty', '--on', machine.name, '--', ...there])
+    const said = await seat.cli(['run', '--on', machine.name, '--', ...there])
     expect(said).toContain('The node restarts when this task has ended.')
   }
   await expect.poll(() => machine.status(), PATIENT).toMatchObject({ version: VERSION })
