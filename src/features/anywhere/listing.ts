@@ -38,7 +38,7 @@ export const splitSearchWords = ({ text = '' }: TaskQuery): readonly string[] =>
   text.toLowerCase().match(/\S+/g) ?? []
 
 /** Whether a query shows a task of this kind, or one that was replaced. A search shows all. */
-export function isKindShown(task: TaskView, query: TaskQuery): boolean {
+function isKindShown(task: TaskView, query: TaskQuery): boolean {
   if (query.name ?? query.idPrefix ?? splitSearchWords(query)[0]) return true
   if (query.onlyListed && task.reason === 'replaced' && task.endedUnixMs && !query.partOf) return false
   const traits = traitsOfView(task)

@@ -17,7 +17,7 @@ import { nameOfTask } from '../listing.ts'
 import { filterTasks } from './filter-tasks.ts'
 import { collectTasks } from './tasks.ts'
 
-export const WAITING_STATES: readonly TaskView['state'][] = ['queued', 'placing']
+const WAITING_STATES: readonly TaskView['state'][] = ['queued', 'placing']
 
 /** Each explanation costs the task's submitter a scan of its queue. */
 const EXPLAINED_MAX = 10
