@@ -40,8 +40,8 @@ export const NIGHTLY_FILES = [
   'test/e2e/{away,background,backup,events,expel,fleet,mesh-file,problems,reactions}.test.ts',
   'test/e2e/{missing-paths,rejoin,reused-node-id,rollout,saving,takeover,top,votes,waking}.test.ts',
   // What single features of the releases have stored. Each release keeps a test of its data directory in the default stages.
-  'test/upgrade/{arrays,bound-tasks,files,guests,keeper-copy}.test.ts',
-  'test/upgrade/{images-and-secrets,node-packages,own-keys,python}.test.ts',
+  'test/upgrade/{arrays,files,guests,keeper-copy}.test.ts',
+  'test/upgrade/{private-inputs,node-packages,own-keys,python}.test.ts',
   // Further builds and systems.
   'test/e2e/package.test.ts',
   'test/packages/{all-platforms,awake,image,limits,newcomer,restarts}.test.ts',

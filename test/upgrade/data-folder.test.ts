@@ -1,7 +1,8 @@
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
-import { RELEASES, SINCE_0_4 } from '../../bootstrap/testbeds/released/releases.ts'
+import { BEFORE_0_3, RELEASES, SINCE_0_4 } from '../../bootstrap/testbeds/released/releases.ts'
 import { isShortRun, NIGHTLY } from '../nightly.ts'
 import { LegacyProgram } from './support/legacy-program.ts'
 import { PrintingTask } from './support/printing-task.ts'
@@ -48,6 +49,9 @@ describe.each(TESTED)('a data folder of version $version', (release) => {
         expect(await node.json(checked, ['store', 'check'])).toMatchObject({ damage: [] })
         await node.up()
         await node.expectPast(past)
+        expect(existsSync(join(node.dataDir, 'scope-root.key'))).toBe(false)
+        const isOpenToOtherAccounts = (await node.call(['doctor'])).out.includes('facade.otherAccounts')
+        expect(isOpenToOtherAccounts).toBe(BEFORE_0_3.includes(release))
         await legacy.expectKnown()
         await released.add(`${node.name}-new`, TODAY).join(node)
         await node.expectWaits(queued)
@@ -58,6 +62,11 @@ describe.each(TESTED)('a data folder of version $version', (release) => {
         await running.end()
         expect(await node.task(running.id)).toMatchObject({ exitCode: 3, starts: 2, finalResults: 1 })
         expect(await node.cli(['logs', running.id])).toMatch(await running.printedLast())
+
+        await node.end('SIGTERM')
+        node.install(released.program)
+        const refused = await node.call(['up', '--peer-port', '0', '--facade-port', '0', '--json'])
+        expect(refused.out + refused.err).toMatch(/store\.version|config\.unknown_key/)
       } finally {
         await legacy.end()
       }
