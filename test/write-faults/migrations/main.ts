@@ -1,5 +1,5 @@
 /** `npm run faults:migrations`: see docs/internals/simulations.md. */
-import { execFileSync, spawn } from 'node:child_process'
+import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -138,6 +138,8 @@ try {
     for (const machine of MACHINES) if (isAsked(values.machine, machine)) await search(release, machine)
   }
 } finally {
+  // The disk is still mounted if a release has failed to store its data.
+  spawnSync('umount', ['--lazy', disk.path])
   rmSync(folder, { recursive: true, force: true })
 }
 print(`${counts.runs} runs, ${counts.failed} failed`)

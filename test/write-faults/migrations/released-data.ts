@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { until } from '../../../bootstrap/drill/waiting.ts'
-import { DemoNode } from '../../../bootstrap/testbeds/demo-node.ts'
+import { DemoNode, type Status, statusShape } from '../../../bootstrap/testbeds/demo-node.ts'
 import { formMesh } from '../../../bootstrap/testbeds/form-mesh.ts'
 import {
   type Release,
@@ -26,6 +26,11 @@ class ReleasedNode extends DemoNode {
       POPULI_COMMANDS_ENV: 'SHELL=/bin/sh',
     })
     this.program = program
+  }
+
+  /** Today's client reads only today's status. */
+  override status(): Promise<Status> {
+    return this.json(statusShape, ['status'])
   }
 
   async submit(options: readonly string[], script: string, cwd?: string): Promise<string> {
