@@ -127,7 +127,7 @@ describe.each(BEFORE_0_2)('a mesh of version $version gets own keys', (release) 
         node.client.execute({ type: 'roster.admit', inviteId, entry }, 10_000),
       ).rejects.toMatchObject({ code: 'credential.invalid' })
       const known = await nas.json(nodes, ['nodes'])
-      for (const { peerId } of known.filter(({ nodeId: name }) => name !== 'box'))
+      for (const { peerId } of known.filter(({ nodeId: name }) => all.some((one) => one.name === name)))
         await node.rpc.request(
           peerId as never,
           raw('roster.tell'),
