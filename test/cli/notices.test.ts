@@ -75,6 +75,7 @@ it.each([
   ['files.deleted', ended({ removed: ['b'] }), 'has deleted b; `populi files 81 --to FOLDER`'],
   ['files.not_deleted', ended({ stayed: ['b'] }), 'deleted b, but without `--delete`'],
   ['files.merged', ended({ merged: ['rows'] }), 'merged in rows'],
+  ['files.checkpoints_unused', ended({}, stays('unproven')), 'no earlier ones were fetched: b'],
   ['files.cache_kept', ended({}, stays('machine')), 'attic keeps b for the next command'],
   ['files.attributes_lost', ended({}, stays('leads_out')), 'are not downloaded: b'],
   ['task.advice', ended({}, {}, { advice: 'gpu_hidden' }), '--gpus'],

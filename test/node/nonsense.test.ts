@@ -6,7 +6,6 @@
  */
 import { expect, test } from 'vitest'
 import { CodedError, type PeerId, Random } from '../../src/base/index.ts'
-import { INTRODUCE_PROCESS_RPC } from '../../src/node/authority/introduction-messages.ts'
 import { Garbler } from './support/garbler.ts'
 import { VirtualMesh, type VirtualNode } from './support/virtual-mesh.ts'
 
@@ -33,20 +32,14 @@ test.each(seeds)('3 nodes, one says anything: the others refuse it and serve (se
   expect(mesh.failures.filter((failure) => !(failure instanceof CodedError))).toEqual([])
 })
 
-const isIntroduction = (message: Uint8Array): boolean =>
-  Buffer.from(message).includes(INTRODUCE_PROCESS_RPC.name)
-
 /** @returns a function that ends it */
 function speakNonsense({ transport }: VirtualNode, random: Random): () => void {
   const garbler = new Garbler(random)
   const said: (() => void)[] = []
   const send = transport.send.bind(transport)
   const publish = transport.publish.bind(transport)
-  const garbled = (message: Uint8Array): Uint8Array => {
-    const changed = random.float() < GARBLED ? garbler.garble(message) : message
-    // Under another name, an introduction gets the answer of version 0.1, and its sender rightly takes the peer for that.
-    return isIntroduction(message) && !isIntroduction(changed) ? message : changed
-  }
+  const garbled = (message: Uint8Array): Uint8Array =>
+    random.float() < GARBLED ? garbler.garble(message) : message
   transport.send = (peer: PeerId, protocol: string, message: Uint8Array) => {
     if (protocol === 'raft') return send(peer, protocol, message)
     said.push(() => send(peer, protocol, message))

@@ -130,7 +130,7 @@ test('the list of all tasks has pages, and a search or a state begins at the fir
   await names().toEqual(['job-17'])
 })
 
-test('a task of a machine with an older version says where its output is, and can be stopped', async () => {
+test('a task whose details only its submitter has says where its output is, and can be stopped', async () => {
   const { link, control } = await served()
   const page = await tab(link)
   await page.getByRole('link', { name: 'tests' }).click()

@@ -25,7 +25,6 @@ const TESTED_BY: Partial<Record<NoticeCode, readonly [file: string, expected: st
   'files.after_wins': ['features/files/process/store', 'not as they are in the folder'],
   'files.follows_edits': ['e2e/experiments', 'when its turn comes'],
   'files.restarted': ['e2e/experiments', 'was restarted on attic'],
-  'files.checkpoints_unused': ['features/files/process/damage', 'files.checkpoints_unused'],
   'files.checkpoints_downloaded': ['e2e/results', 'downloaded as of its last checkpoint'],
   'files.decomposed': ['e2e/experiments', '/NFD'],
   'files.moved_on_worker': ['features/files/process/reenter', 'is now called'],
@@ -35,7 +34,7 @@ const TESTED_BY: Partial<Record<NoticeCode, readonly [file: string, expected: st
   'task.background_work': ['exec/left-running', 'the task waits for'],
   'task.earlier_failures': ['cli/task-selection', 'already failed: typo'],
   'task.output_lost': ['e2e/recorded-values', 'of its members are missing'],
-  'task.input_unused': ['cli/run', 'gets no standard input'],
+  'task.input_unused': ['e2e/problems', 'gets no standard input'],
   'task.started_again': ['cli/detached', 'started more than once'],
   'task.path_unreplaced': ['cli/notices', 'is not replaced.'],
   'task.typed_elsewhere': ['features/anywhere/whose-task', '(train) was typed on attic'],
@@ -67,7 +66,7 @@ const TESTED_BY: Partial<Record<NoticeCode, readonly [file: string, expected: st
   'schedule.percent': ['features/schedules/commands', 'write a plain %'],
   'schedule.doubt': ['features/schedules/commands', 'a crontab needs both'],
   'secret.login_expires': ['e2e/hub-login', 'login expires in'],
-  'secret.old_copy': ['upgrade/images-and-secrets', 'attic has an older version'],
+  'secret.old_copy': ['e2e/secrets', 'still have the old value'],
 }
 
 const textOf = (start: string): string =>
