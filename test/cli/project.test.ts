@@ -220,7 +220,7 @@ test('--dry-run and errors tell what the file sets, without the values of variab
   const sets = `${root}/populi.project.toml uploads its folder and sets gpus = 2, env.TOKEN, setup = "uv sync"`
   expect((await run(['--dry-run', '--on', 'nas'])).err).toBe(`populi: ${sets}\n`)
   control.onRun = async () => {
-    throw new CodedError('authority.no_leader')
+    throw new CodedError('lease.held')
   }
   expect((await run(['--on', 'nas'])).err).toContain(`\n  project: ${sets}\n`)
   control.onRun = async (_, report) =>

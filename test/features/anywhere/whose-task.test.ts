@@ -170,7 +170,7 @@ function createNode(tasks: readonly TaskView[], asked: unknown[], unasked: unkno
     asked.push(args)
     if (name === 'searchTasks') return sources.search({ ...(args[0] as TaskQuery), states: [] })
     if (name === 'status') return { ...(await control.status()), version: '99.0.0' }
-    if (name === 'tasks') return []
+    if (name === 'tasks' || name === 'orders') return []
     if (name === 'nodes') return control.nodes()
     const task = name === 'task' && (await sources.locate(String(args[0])))
     if (task) return buildEmptyTaskDetail({ ...task, ...RUNNING })

@@ -14,7 +14,7 @@ import type {
   WslView,
 } from '../../../src/features/doctor/spec.ts'
 import type { NodeView } from '../../../src/node/control/index.ts'
-import { buildClockProblem } from '../../../src/node/control/mesh-problems.ts'
+import { buildClockProblem, listMeshProblems } from '../../../src/node/control/mesh-problems.ts'
 import { buildProblemViews } from '../../../src/node/control/problem.ts'
 import { FakeService } from '../../cli/service/fake-service.ts'
 import { cli } from '../../cli/support.ts'
@@ -50,7 +50,14 @@ function controlOf({ member, view = {}, examination, here }: Case): FakeControl 
   const control = new FakeControl()
   control.currentNodes = [{ ...present(NODES[0], 'desk'), ...here }, attic(view)]
   control.examination = { ...SOUND_EXAMINATION, members: [{ ...MEMBER, ...member }], ...examination }
+  if (here?.gpusWithheld) listProblemsAsNode(control)
   return control
+}
+
+function listProblemsAsNode(control: FakeControl, authority = STATUS.authority): void {
+  const machines = control.currentNodes.map((node) => ({ ...node, link: undefined, gpus: [] }))
+  const problems = buildProblemViews(listMeshProblems({ now: NOW, authority, machines, orders: [] }))
+  control.currentStatus = { ...STATUS, authority, problems }
 }
 
 const service = (): FakeService => new FakeService({ dataDir: '/data' })
@@ -472,10 +479,7 @@ test('no leader: the missing voters are named, and once', async () => {
     member: { there: [trial({ outcome: 'refused' })], back: undefined },
     view: { status: 'dead' },
   })
-  control.currentStatus = {
-    ...STATUS,
-    authority: { ...STATUS.authority, leader: undefined, voters: [DESK, ATTIC] },
-  }
+  listProblemsAsNode(control, { ...STATUS.authority, leader: undefined, voters: [DESK, ATTIC] })
   const { findings } = JSON.parse((await doctor(control, '--json')).out)
   expect(findings).toEqual([
     expect.objectContaining({
