@@ -6,6 +6,9 @@
 import { LIMITS } from '../base/index.ts'
 import { type ActivityFacts, type ProcessInfo, TICKS_PER_SECOND } from '../os/index.ts'
 
+/** A server that has idled for most of its life stays below this share of a core, and a training on a loaded machine above it. */
+const BUSY_SHARE_MIN = 0.1
+
 type LeftProcess = ProcessInfo & ActivityFacts
 
 interface ExitedCommand {
@@ -27,8 +30,9 @@ export function listBackgroundWork(left: readonly LeftProcess[], command: Exited
     const cpuMs = job.values().reduce((sum, one) => sum + one.cpuMs, 0)
     const besideMs = ((command.exitTicks - top.startTicks) * 1000) / TICKS_PER_SECOND
     const isLastAct = besideMs < LIMITS.execLastActMsMax
-    if (top.ignoresHangUp) return isLastAct || cpuMs > command.cpuMs
-    return isLastAct && (cpuMs > 0 || job.values().some(({ isRunnable }) => isRunnable))
+    const isRunnable = job.values().some((one) => one.isRunnable)
+    if (!top.ignoresHangUp) return isLastAct && (cpuMs > 0 || isRunnable)
+    return isLastAct || cpuMs > command.cpuMs || (isRunnable && cpuMs > besideMs * BUSY_SHARE_MIN)
   }
   return left.filter((one) => !pids.has(one.parent) && one.session === command.session && isWork(one))
 }

@@ -114,6 +114,8 @@ test.each([
   ['python3 train.py &, on a busy machine', { ...LAST, isRunnable: true }, true],
   ['nohup sh -c "sleep 60; ./train" &', { ...LAST, ignoresHangUp: true }, true],
   ['nohup python3 train.py & sleep 9; tail log', { ignoresHangUp: true, cpuMs: 9000 }, true],
+  ['./prepare; nohup ./train & sleep 9', { ignoresHangUp: true, cpuMs: 950, isRunnable: true }, true],
+  ['nohup server & ./train, during a request', { ignoresHangUp: true, cpuMs: 500, isRunnable: true }, false],
   ['sleep 600 &', LAST, false],
   ['a daemon', { ...LAST, cpuMs: 300, session: 8, ignoresHangUp: true }, false],
   ['server & client', { cpuMs: 9000, isRunnable: true }, false],
