@@ -55,7 +55,11 @@ function buildLeaderProblem({ voters }: AuthorityView, machines: readonly MeshMa
   if (missing.length === 0 || 2 * missing.length < voters.length)
     return buildProblem(new CodedError('authority.no_leader'))
   const details = { missing: joinWithAnd(missing), count: voters.length }
-  return buildProblem(new CodedError('authority.voters_missing', details))
+  const problem = buildProblem(new CodedError('authority.voters_missing', details))
+  const isUpgrading = machines.some(({ nodeId, update }) => update && missing.includes(nodeId))
+  return isUpgrading
+    ? { ...problem, remedy: 'finish the upgrade; `populi nodes` shows which machines need it' }
+    : problem
 }
 
 /** Lists each faulty GPU. A GPU that the machine's owner is using does not count as faulty. */

@@ -102,3 +102,12 @@ it('3 voters: those that a cut-off node only suspects count as missing', () => {
     { code: 'authority.voters_missing', fault: expect.stringContaining('nas and box') },
   ])
 })
+
+it('voters that run another protocol need the upgrade, and no start', () => {
+  const authority = { ...STATUS.authority, leader: undefined, voters: [nodeId('attic')] }
+  const update = { isNeeded: true, features: [], protocol: 1, advice: undefined }
+  const machines = [machine('attic', { status: 'dead', update })]
+  expect(listMeshProblems({ now: NOW, authority, orders: [], machines })).toMatchObject([
+    { code: 'authority.voters_missing', remedy: expect.stringMatching(/^finish the upgrade/) },
+  ])
+})
