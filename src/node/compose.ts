@@ -15,6 +15,7 @@ import { needsPolkitRule, type TakeSleepLock, takeSleepLock } from './awake/slee
 import type { FullNodeConfig } from './config/load-config.ts'
 import { ControlDispatcher } from './control/control.ts'
 import { CORE_CALLS } from './control/core-calls.ts'
+import { VERSION } from './control/version.ts'
 import { buildWithheldRecordFields } from './devices/withheld-devices.ts'
 import { createLastSeenLookup } from './events/event-log.ts'
 import { createExecutionParts, type ExecutionParts } from './execution-parts.ts'
@@ -36,7 +37,6 @@ import { createSwitchControl } from './policy/switching.ts'
 import { ROLE_TABLE } from './roles/role-table.ts'
 import { unpredictableTaskIds } from './submitter/task-ids.ts'
 import { allTaskOptions } from './task-options/index.ts'
-import { VERSION } from './version.ts'
 import { createInterruptionExplainer } from './worker/interruptions.ts'
 
 interface Given {

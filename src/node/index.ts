@@ -8,6 +8,7 @@ export { AuthorityClient } from './authority/authority-client.ts'
 export { AuthorityDriver } from './authority/authority-driver.ts'
 export { isSleepLockDenied, needsPolkitRule } from './awake/sleep-locks.ts'
 export { ControlServer } from './control/control-server.ts'
+export { VERSION } from './control/version.ts'
 export { type ArchivedFolder, archiveDataDir, readStoppedNodeInfo } from './data-dir/archive.ts'
 export {
   eventsPath,
@@ -131,7 +132,6 @@ export {
   sleep,
   type Transport,
 } from './transport/ports.ts'
-export { VERSION } from './version.ts'
 export { executionIdOf } from './worker/execution-spec.ts'
 export { abbreviatePeerId } from './worker/reservations.ts'
 export { buildSecretPatterns, maskSecretsInText } from './worker/secret-mask.ts'

@@ -21,6 +21,7 @@ import type { ControlDispatcher } from './control/control.ts'
 import { ControlServer } from './control/control-server.ts'
 import type { StatusView } from './control/index.ts'
 import { RESTART_ORDER_REASON } from './control/index.ts'
+import { VERSION } from './control/version.ts'
 import { checkDataDirAccess } from './data-dir/folder-access.ts'
 import { endSurvivingTasks } from './data-dir/surviving-tasks.ts'
 import type { NodeFeature } from './host.ts'
@@ -29,7 +30,6 @@ import type { MemberRegistry } from './members/member-registry.ts'
 import type { MeshNode } from './mesh/mesh-node.ts'
 import { createFacadeListener, createPeerListener } from './networking.ts'
 import { type OpenNodeResources, openNode } from './open-node.ts'
-import { VERSION } from './version.ts'
 
 /** The parts that an embedding program supplies. */
 interface Program {

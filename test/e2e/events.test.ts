@@ -4,7 +4,7 @@ import { createInterface } from 'node:readline'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { CLI, type DemoNode } from '../../bootstrap/testbeds/demo-node.ts'
-import { VERSION } from '../../src/node/version.ts'
+import { VERSION } from '../../src/node/control/version.ts'
 import { TestMesh } from './support/mesh.ts'
 
 const eventShape = z.object({

@@ -7,6 +7,7 @@ const UNSYNCED: Readonly<Record<string, string>> = {
   'src/cli/detached-node.ts': 'only people read the log',
   'src/cli/main.ts': 'it writes to standard output',
   'src/cli/own-command.ts': 'each start writes the script again',
+  'src/cli/service/outside-task.ts': 'only people read the log',
   'src/exec/command-group.ts': 'it writes to the kernel',
   'src/exec/containers/container-execution.ts': 'the engine reads the variables at once',
   'src/exec/containers/task-started-containers.ts': 'a script that differs is written again',

@@ -1,17 +1,20 @@
 /** Restarts a node that no service manager runs, as after `populi up --detach`. */
 
-import { readdirSync, readlinkSync, realpathSync, writeFileSync } from 'node:fs'
+import { realpathSync } from 'node:fs'
 import { getPriority, setPriority } from 'node:os'
 import { isErrorWithCode, tryOrUndefined } from '../../base/index.ts'
 import { UPGRADE_CALLS } from '../../node/control/index.ts'
 import {
+  hasOpenFileBelow,
   isAlive,
   type ProcessIdentity,
+  readOomScoreAdj,
   readProcess,
   readProcessArguments,
-  readProcessFile,
+  readProcessFolder,
   readProcessVariables,
   sendSignal,
+  setOomScoreAdj,
 } from '../../os/index.ts'
 import type { Cli } from '../command.ts'
 import { nodeLogPath } from '../detached-node.ts'
@@ -24,9 +27,7 @@ const POLL_MS = 100
  * node runs in a container. The first process of a container does not count, because the container ends with it.
  */
 export function findNodeProcess(dataDir: string, pid: number): ProcessIdentity | undefined {
-  const hasOpen = (fd: string) =>
-    tryOrUndefined(() => readlinkSync(`/proc/${pid}/fd/${fd}`).startsWith(`${realpathSync(dataDir)}/`))
-  const isNode = pid > 1 && tryOrUndefined(() => readdirSync(`/proc/${pid}/fd`))?.some(hasOpen)
+  const isNode = pid > 1 && tryOrUndefined(() => hasOpenFileBelow(pid, realpathSync(dataDir)))
   return isNode && readProcessArguments(pid).includes('up') ? readProcess(pid) : undefined
 }
 
@@ -36,7 +37,7 @@ export const hasGuardian = async (dataDir: string): Promise<boolean> =>
 
 /** Takes the priorities of the node for this process and its children, which may have the lower ones of a task. @returns whether that was allowed. */
 export function adoptPriorities({ pid }: ProcessIdentity): boolean {
-  tryOrUndefined(() => writeFileSync('/proc/self/oom_score_adj', readProcessFile(pid, 'oom_score_adj') ?? ''))
+  setOomScoreAdj('self', readOomScoreAdj(pid))
   tryOrUndefined(() => setPriority(getPriority(pid)))
   return getPriority() <= getPriority(pid)
 }
@@ -47,7 +48,7 @@ export async function replaceNodeProcess(cli: Cli, node: ProcessIdentity): Promi
   const argv = ['up', '--json', '--data-dir', dataDir, ...(await readSettingFlags(cli, node))]
   const variables = (readProcessVariables(node.pid, '') ?? []).filter((one) => one.includes('='))
   const env = Object.fromEntries(variables.map((one) => one.split(/=(.*)/s, 2)))
-  const cwd = tryOrUndefined(() => realpathSync(`/proc/${node.pid}/cwd`)) ?? '/'
+  const cwd = readProcessFolder(node.pid) ?? '/'
   const client = cli.clientOf(UPGRADE_CALLS)
   await client.stopForRestart().catch(async (thrown: unknown) => {
     if (!isErrorWithCode(thrown, 'wire.unknown_type')) throw thrown

@@ -17,7 +17,6 @@ import {
 } from '../../base/index.ts'
 import { readUpTo } from '../transport/bytes.ts'
 import { fromJson, toJson } from '../transport/json.ts'
-import { isNewerVersion, VERSION } from '../version.ts'
 import {
   BYTE_STREAM_INPUT,
   buildCallClient,
@@ -31,6 +30,7 @@ import { buildAgentHeader, buildTaskHeader } from './calling-task.ts'
 import { controlSocketPath, findControlSocket, systemErrorCode } from './control-socket.ts'
 import { decodeFrames, type Frame } from './run-frames.ts'
 import { UPGRADE_CALLS } from './upgrade-calls.ts'
+import { isNewerVersion, VERSION } from './version.ts'
 import type { RunEvent } from './views/task-view.ts'
 
 const ANSWER = 'answer of the node'

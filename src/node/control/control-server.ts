@@ -25,7 +25,6 @@ import { UNSUPPORTED_CODES } from '../../os/index.ts'
 import type { RoleChecker } from '../roles/role-checker.ts'
 import { readUpTo } from '../transport/bytes.ts'
 import { describeFirstIssue, toJson } from '../transport/json.ts'
-import { isNewerVersion, VERSION } from '../version.ts'
 import { BYTE_STREAM_INPUT, type Call } from './call.ts'
 import { readAgentHeader, readTaskHeader } from './calling-task.ts'
 import type { ControlDispatcher } from './control.ts'
@@ -36,6 +35,7 @@ import {
   unlinkControlSocket,
 } from './control-socket.ts'
 import { encodeFrame, encodeFrameBuffers, type FrameKind } from './run-frames.ts'
+import { isNewerVersion, VERSION } from './version.ts'
 import type { RunEvent } from './views/task-view.ts'
 
 /** The umask that gives the new socket mode 0600: read and write for its owner only. */

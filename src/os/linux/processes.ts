@@ -8,7 +8,15 @@
  * The calls are synchronous. Reading `/proc` never waits for a disk, and a list of all processes has to be as close to
  * one instant as possible. It costs about 5 µs per process.
  */
-import { existsSync, readdirSync, readFileSync, readlinkSync, statSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  realpathSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { constants } from 'node:os'
 import { CodedError, LIMITS, tryOrUndefined } from '../../base/index.ts'
 import { cpuMsOf } from './usage.ts'
@@ -201,6 +209,15 @@ export const hasLoadedLibrary = (pid: number, name: string): boolean =>
 export const listLoadedLibraries = (pid: number): readonly string[] => [
   ...new Set(readProcessFile(pid, 'maps')?.match(/(?<= )\/.*\.so[.\d]*$/gm)),
 ]
+
+export const readProcessFolder = (pid: number): string | undefined =>
+  tryOrUndefined(() => realpathSync(`/proc/${pid}/cwd`))
+
+/** Whether the process has a file open below `folder`, which must be a real path. */
+export const hasOpenFileBelow = (pid: number, folder: string): boolean =>
+  (tryOrUndefined(() => readdirSync(`/proc/${pid}/fd`)) ?? []).some((fd) =>
+    tryOrUndefined(() => readlinkSync(`/proc/${pid}/fd/${fd}`).startsWith(`${folder}/`)),
+  )
 
 export const readProcessArguments = (pid: number): readonly string[] =>
   readProcessFile(pid, 'cmdline')?.split('\0') ?? []

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { controlClient } from '../../../bootstrap/testbeds/control-client.ts'
 import { CodedError, InvariantError, LIMITS, taskId } from '../../../src/base/index.ts'
-import { VERSION } from '../../../src/node/version.ts'
+import { VERSION } from '../../../src/node/control/version.ts'
 import {
   abortOf,
   DETAIL,

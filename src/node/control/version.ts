@@ -1,4 +1,4 @@
-import { readInstalledVersion } from '../os/index.ts'
+import { readInstalledVersion } from '../../os/index.ts'
 
 export const VERSION = readInstalledVersion()
 
