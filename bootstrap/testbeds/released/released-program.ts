@@ -62,7 +62,7 @@ async function expectInHistory(version: string, commit: string, repository: stri
 }
 
 /** Uses today's modules if they include those that the release locks. Otherwise installs those of the newest release that does, once for all runs. */
-async function modulesFor(commit: string): Promise<string> {
+export async function modulesFor(commit: string): Promise<string> {
   const todays = join(ROOT, 'node_modules')
   const needed = [...(await listLockedModules(commit))]
   const suffice = (locked: ReadonlySet<string>): boolean => needed.every((module) => locked.has(module))

@@ -10,7 +10,11 @@ import { isInside, runInside } from '../../../bootstrap/drill/isolation.ts'
 import { becomes, until } from '../../../bootstrap/drill/waiting.ts'
 import { compilePreload, DiskCalls } from '../../../bootstrap/testbeds/power/disk-calls.ts'
 import { LoopDisk } from '../../../bootstrap/testbeds/power/loop-disk.ts'
-import { bundleRelease, unpackProgram } from '../../../bootstrap/testbeds/released/released-program.ts'
+import {
+  bundleRelease,
+  modulesFor,
+  unpackProgram,
+} from '../../../bootstrap/testbeds/released/released-program.ts'
 import { RELEASES, type Release } from '../../../bootstrap/testbeds/released/releases.ts'
 import { type Contents, listLost, readFiles, readStores } from './contents.ts'
 import { migrate } from './migrate.ts'
@@ -39,7 +43,13 @@ const { values } = parseArgs({
 })
 const isAsked = (asked: string | undefined, name: string): boolean => asked?.split(',').includes(name) ?? true
 
-if (!isInside()) process.exit(await runInside())
+const releases = RELEASES.filter(({ version }) => isAsked(values.release, version))
+
+if (!isInside()) {
+  // There is no network inside.
+  for (const { commit } of releases) await modulesFor(commit)
+  process.exit(await runInside())
+}
 execFileSync('ip', ['link', 'set', 'lo', 'up'])
 
 const folder = mkdtempSync(join(tmpdir(), 'populi-migrations-'))
@@ -125,7 +135,7 @@ async function search({ version }: Release, machine: string): Promise<void> {
 
 try {
   await compilePreload(preload.library)
-  for (const release of RELEASES.filter(({ version }) => isAsked(values.release, version))) {
+  for (const release of releases) {
     const sources = join(folder, release.version)
     mkdirSync(sources)
     await unpackProgram(release, sources)
