@@ -114,7 +114,7 @@ describe.each(selectOldestAndNewest(RELEASES))('version $version and today', (re
       const { code, err } = await guest.call(['join', '-', '--node-id', 'guest'], invite)
       const tooOld = part === 'joins' ? 'joining machine is too old' : 'made the invite is too old'
       expect(code).not.toBe(0)
-      expect(err).toContain(release.version === '0.1.0' ? 'this version of populi reads' : tooOld)
+      expect(err).toMatch(release.version === '0.1.0' ? /this (program|version of populi) reads/ : tooOld)
       guest.install(ofMesh)
       await guest.cli(['join', '-', '--node-id', 'guest'], invite)
     },

@@ -146,7 +146,10 @@ const SCENES: Record<string, Scene> = {
         expect(await download((await download(first?.id))?.id)).toBeNull()
         for (const record of records)
           expect(
-            await mesh.call('desk', 'readReceipt', { folder: mesh.folder, tasks: rangesOfTask({ taskId: record.taskId }) }),
+            await mesh.call('desk', 'readReceipt', {
+              folder: mesh.folder,
+              tasks: rangesOfTask({ taskId: record.taskId }),
+            }),
           ).not.toBeNull()
         const files = walk(mesh.folder).filter(({ kind }) => kind === 'file')
         expect(Object.fromEntries(files.map(({ path }) => [path, read(mesh.folder, path)]))).toEqual({
