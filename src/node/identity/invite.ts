@@ -38,7 +38,7 @@ import { base32, rootFingerprintOf, scopeIdOfFingerprint } from './scope.ts'
 export const machineTraitsSchema = z.object({
   labels: z.array(z.string().max(LIMITS.labelCharsMax)).max(LIMITS.labelsMax).readonly(),
   /** The fleet role to copy. Never `legacy`, because the replacement for a machine that is being phased out is not legacy itself. */
-  fleetRole: z.enum(['production', 'workstation']).optional(),
+  fleetRole: z.enum(['production', 'workstation']).optional().catch(undefined),
 })
 export type MachineTraits = z.output<typeof machineTraitsSchema>
 
